@@ -1,6 +1,9 @@
 """The manifests that the Helm chart renders. These tests need no running Kubernetes."""
 
+import shutil
+
 import pytest
+import yaml
 
 from harness.images import CAIRN
 from harness.kubernetes.chart import CHART, MANIFESTS, MODES, objects, render, rendered_files
@@ -112,3 +115,60 @@ def test_the_website_port_gets_its_own_service_and_routes(mode, role):
     assert ingress["rules"][0]["http"]["paths"][0]["backend"]["service"]["name"] == "cairn-website"
     assert route["rules"][0]["backendRefs"] == [{"name": "cairn-website", "port": 80}]
     assert open_ports(rendered, "other", {}) == {9000, 9003}
+
+
+@pytest.mark.parametrize("mode, role", [("cluster", "gateway"), ("server", "server")])
+def test_the_console_gets_its_own_service_and_routes(mode, role):
+    routes = {"ingress": {"hosts": ["console.test"], "tlsSecret": "tls"}, "httpRoute": {"parentRefs": [{"name": "a"}]}}
+    config = {"public-url": "https://s3.test", "insecure-console": True}
+    rendered = objects({"mode": mode, "config": config, "console": {"service": {"port": 80}, **routes}})
+    pod = pod_of(rendered, role)
+    container = pod["spec"]["containers"][0]
+    assert {"name": "CAIRN_CONSOLE_LISTEN", "value": "0.0.0.0:9001"} in container["env"]
+    assert {"name": "CAIRN_PUBLIC_URL", "value": "https://s3.test"} in container["env"]
+    assert {"name": "CAIRN_INSECURE_CONSOLE", "value": "true"} in container["env"]
+    assert {"name": "console", "containerPort": 9001} in container["ports"]
+    service, ingress, route = (rendered[kind, "cairn-console"]["spec"] for kind in ("Service", "Ingress", "HTTPRoute"))
+    assert service["selector"].items() <= pod["metadata"]["labels"].items()
+    assert service["ports"] == [{"name": "console", "port": 80, "targetPort": "console"}]
+    backend = {"service": {"name": "cairn-console", "port": {"name": "console"}}}
+    assert ingress["rules"][0]["http"]["paths"][0]["backend"] == backend
+    assert ingress["tls"] == [{"secretName": "tls", "hosts": ["console.test"]}]
+    assert route["rules"][0]["backendRefs"] == [{"name": "cairn-console", "port": 80}]
+    assert open_ports(rendered, "other", {}) == {9000, 9001}
+
+
+def test_a_public_s3_service_does_not_publish_the_console():
+    rendered = objects({"service": {"type": "LoadBalancer"}, "ingress": {"hosts": ["s3.test"]}})
+    assert [port["name"] for port in rendered["Service", "cairn"]["spec"]["ports"]] == ["s3"]
+    assert rendered["Service", "cairn-console"]["spec"]["type"] == "ClusterIP"
+    assert open_ports(rendered, "other", {}) == {9000}
+
+
+def test_a_published_console_admits_the_peers_of_s3_unless_it_has_its_own():
+    def ports_of_apps(console, **lists):
+        policy = {name: [{"podSelector": {"matchLabels": {"app": app}}}] for name, app in lists.items()}
+        rendered = objects({"console": console, "networkPolicy": policy})
+        return [open_ports(rendered, "cairn", {"app": app}) for app in ("shop", "proxy")]
+
+    published = {"service": {"type": "NodePort"}}
+    assert ports_of_apps(published, s3From="shop") == [{9000, 9001}, set()]
+    for console in ({}, published):
+        assert ports_of_apps(console, s3From="shop", consoleFrom="proxy") == [{9000}, {9001}]
+
+
+def test_a_console_that_is_off_has_no_port_and_no_route():
+    rendered = objects({"console": {"enabled": False, "ingress": {"hosts": ["console.test"]}}})
+    container = pod_of(rendered, "gateway")["spec"]["containers"][0]
+    assert {"name": "CAIRN_CONSOLE_LISTEN", "value": "off"} in container["env"]
+    assert "9001" not in str(rendered) and "cairn-console" not in str(rendered)
+
+
+@pytest.mark.parametrize("values", [{}, {"console": {"enabled": False}}, {"console": {"ingress": {"hosts": ["a.b"]}}}])
+def test_the_values_of_a_chart_without_the_console_can_be_reused(tmp_path, values):
+    # `helm upgrade --reuse-values` puts the installed chart's values in place of values.yaml.
+    chart = shutil.copytree(CHART, tmp_path / "cairn")
+    earlier = yaml.safe_load((CHART / "values.yaml").read_text())
+    del earlier["console"], earlier["networkPolicy"]["consoleFrom"]
+    (chart / "values.yaml").write_text(yaml.safe_dump(earlier))
+    assert objects(values, chart) == objects(values)

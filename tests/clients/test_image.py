@@ -11,6 +11,7 @@ import tarfile
 import pytest
 
 from harness import manual
+from harness.console_http import Visitor
 from harness.deployment import Deployment
 from harness.images import CAIRN, CAIRN_MINIO, CHECKOUT, archive, pack
 from harness.processes import ROOT_ACCESS_KEY, ROOT_SECRET_KEY, cairn_binary, free_port, http_status, run
@@ -64,14 +65,16 @@ def test_the_image_has_one_stripped_program_and_the_licences(tmp_path):
 
 
 def test_the_commands_of_the_manual_start_a_server_whose_data_outlives_the_container(podman, tmp_path):
-    port = free_port()
+    port, console = free_port(), f"127.0.0.1:{free_port()}"
     (tmp_path / "cairn-amd64.tar").symlink_to(archive(CAIRN))
     shell = {"environment": podman.environment(), "cwd": tmp_path}
-    script = manual.block(SECTION, "podman run", replace={"9000:9000": f"127.0.0.1:{port}:9000"})
+    replace = {"9000:9000": f"127.0.0.1:{port}:9000", "127.0.0.1:9001": console}
+    script = manual.block(SECTION, "podman run", replace=replace)
     run([*manual.BASH, script], **shell)
     server = Container(port).wait()
     server.access_key, server.secret_key = (line.split("=")[1] for line in (tmp_path / "cairn.env").read_text().split())
     server.store()
+    assert Visitor(f"http://{console}/").sign_in(server).s3("GET", {"bucket": "photos", "key": "cat"}).data == BODY
     assert "at /data" in manual.run(SECTION, "podman exec", **shell)
     assert len(bytes.fromhex((tmp_path / "cluster-key").read_text())) == 32
 
@@ -89,6 +92,7 @@ def test_the_commands_of_the_manual_restore_a_container_and_read_its_metrics(pod
     replace = {
         "cairn:/data": "restored:/data",
         "9000:9000": f"127.0.0.1:{port}:9000",
+        "127.0.0.1:9001": f"127.0.0.1:{free_port()}",
         "9002:9002": f"127.0.0.1:{admin_port}:9002",
         "localhost:9002/metrics": f"localhost:{admin_port}/metrics",
     }

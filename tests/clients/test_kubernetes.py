@@ -20,6 +20,7 @@ import yaml
 
 from conftest import DEPLOYMENTS
 from harness import manual
+from harness.console_http import Visitor
 from harness.images import obstacle_to_containers
 from harness.kubernetes.chart import render
 from harness.kubernetes.installation import ROLES, Installation, SdkLoad
@@ -27,7 +28,7 @@ from harness.kubernetes.lab import PAUSE_IMAGE, is_ready, ready_names, running
 from harness.kubernetes.monitoring import query, start_prometheus
 from harness.kubernetes.tools import BIN, GATEWAY_API
 from harness.load import assert_all_read, put_all
-from harness.processes import http_status
+from harness.processes import Daemon, http_status
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.alone, pytest.mark.xdist_group("kubernetes"), pytest.mark.timeout(900)]
@@ -113,6 +114,19 @@ def test_the_chart_installs_one_storage_pod_on_each_machine_in_its_zone(lab, cai
     assert zones == {name: pod["spec"]["nodeName"].replace("node", "zone") for name, pod in pods.items()}
     assert sorted(zones.values()) == ["zone-1", "zone-2", "zone-3"]
     assert [disk["state"] for disk in cairn.show("status")["disks"]] == ["active"] * 6
+
+
+def test_the_console_takes_a_sign_in_through_a_forwarded_port_but_none_over_plain_http(lab, cairn, tmp_path):
+    command = [*manual.BASH, f"exec {manual.block('Kubernetes', 'port-forward')}"]
+    forwarder, url = Daemon(command, tmp_path / "forward.log", cairn.variables), "http://127.0.0.1:9001/"
+    try:
+        lab.wait(lambda: forwarder.require_running() and http_status(url) == 200, "the port is forwarded")
+        assert b"<Name>first</Name>" in Visitor(url).sign_in(cairn).s3("GET", {}).data
+    finally:
+        forwarder.kill()
+    address = lab.kubectl("get", "service", "cairn-console", "--output=jsonpath={.spec.clusterIP}")
+    answer = Visitor(f"http://{address}:9001/", source="").attempt(name=cairn.access_key, secret=cairn.secret_key)
+    assert b"InsecureConnection" in answer.data
 
 
 def test_a_pod_signs_in_with_the_token_of_its_service_account(lab, cairn):
@@ -296,6 +310,7 @@ def test_kubernetes_accepts_the_other_manifests_and_options(lab, tmp_path):
         "image": {"pullSecrets": [{"name": "registry"}]},
         "secrets": {"root": "a", "clusterKey": "b", "authority": "c"},
         "service": {"type": "LoadBalancer", "tlsSecret": "s3", "annotations": {"a": "b"}},
+        "console": {"ingress": {"hosts": ["console.test"], "className": "proxy", "tlsSecret": "console"}},
         "ingress": {"hosts": ["*.s3.test"], "className": "proxy", "tlsSecret": "s3", "annotations": {"a": "b"}},
     }
     (tmp_path / "options.yaml").write_text(render(values, "monitoring"))

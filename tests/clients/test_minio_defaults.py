@@ -7,8 +7,9 @@ from contextlib import contextmanager
 import pytest
 from botocore.exceptions import ClientError
 
+from harness.console_http import Visitor
 from harness.deployment import Deployment
-from harness.processes import Daemon, cairn_binary, clean_environment, free_port, run, wait_ready
+from harness.processes import Daemon, cairn_binary, clean_environment, free_port, http_status, run, wait_ready
 from harness.raw_http import send
 from harness.signing import plain
 from test_https import ELLIPTIC, new_certificate
@@ -280,7 +281,7 @@ def test_cairn_server_takes_its_keys_from_files_with_a_mark(tmp_path):
         (tmp_path / name).write_text(f"{MARK}{text}\r\n")
     command = [cairn_binary(), "server", "--data=data", f"--listen={store.host}", f"--admin-listen={admin}"]
     environment = clean_environment(**{f"CAIRN_{name}_FILE": name for name in files})
-    daemon = Daemon(command, tmp_path / "log", environment, tmp_path)
+    daemon = Daemon([*command, "--console-listen=off"], tmp_path / "log", environment, tmp_path)
     try:
         wait_ready(f"http://{admin}", daemon)
         assert buckets(store.s3()) == []
@@ -329,3 +330,44 @@ def test_a_refused_key_gets_a_message_that_names_the_kinds_that_work(links, tmp_
     old = make_certificate(tmp_path / "old", "version-1")
     (make_certificate(tmp_path / "other", "version-1") / "private.key").replace(old / "private.key")
     assert "the key does not belong to the certificate" in refusal(command, old)
+
+
+@contextmanager
+def console_of_dropin(links, data, **variables):
+    """Yields a server, and a visitor of its console who does not count as local."""
+    address = f"127.0.0.1:{free_port()}"
+    with dropin(links, data, flags=["--console-address", address], **variables) as store:
+        yield store, Visitor(f"http://{address}/", headers={"via": "1.1 proxy"})
+
+
+def test_the_console_needs_no_tls_warns_of_that_and_shares_under_the_server_url(links):
+    variables = {"MINIO_SERVER_URL": "https://s3.test/", "MINIO_BROWSER_REDIRECT_URL": "https://console.test"}
+    with console_of_dropin(links, "console", **variables) as (store, visitor):
+        store.s3().create_bucket(Bucket="photos")
+        store.s3().put_object(Bucket="photos", Key="cat", Body=b"cat")
+        link = visitor.sign_in(store).link("share", bucket="photos", key="cat", seconds=600)
+        assert link.startswith("https://s3.test/photos/cat?")
+        direct = link.replace("https://s3.test", store.endpoint)
+        assert Visitor(store.endpoint).send("GET", direct, {"host": "s3.test"}).data == b"cat"
+    log = (links / "console.log").read_text()
+    assert "insecure-console is set" in log and "MINIO_BROWSER_REDIRECT_URL is ignored" in log
+
+
+def test_scripts_can_wait_for_the_usual_paths_of_the_console(links):
+    with console_of_dropin(links, "awaited") as (_, visitor):
+        for path in ("", "login", "browser", "minio/health/live", "minio/health/ready"):
+            assert http_status(visitor.url + path) == 200, path
+
+
+def test_the_console_can_insist_on_tls_and_a_server_url_with_a_path_is_ignored(links):
+    variables = {"CAIRN_INSECURE_CONSOLE": "false", "MINIO_SERVER_URL": "https://s3.test/minio"}
+    with console_of_dropin(links, "careful", **variables) as (store, visitor):
+        assert b"InsecureConnection" in visitor.attempt(name=USER, secret=PASSWORD).data
+        assert Visitor(visitor.url).sign_in(store).session["public_url"] is None
+    log = (links / "careful.log").read_text()
+    assert "MINIO_SERVER_URL is ignored" in log and "insecure-console" not in log
+
+
+def test_minio_browser_turns_the_console_off(links):
+    with console_of_dropin(links, "no-console", MINIO_BROWSER="off") as (_, visitor):
+        assert not http_status(visitor.url)

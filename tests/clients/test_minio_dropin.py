@@ -5,12 +5,12 @@ import json
 import os
 import re
 import sys
-import urllib.request
 from pathlib import Path
 
 import pytest
 
 from harness import manual
+from harness.console_http import Visitor
 from harness.deployment import Deployment
 from harness.images import CAIRN, CAIRN_MINIO
 from harness.processes import http_status, run
@@ -116,11 +116,14 @@ def buckets(s3):
     return [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
 
 
-def test_the_usual_command_serves_a_page_on_9001_and_logs_its_warnings(project):
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{project.healthy('minio')}:9001") as page:
-        assert page.status == 200 and b"cairn admin" in page.read()
+def test_the_usual_command_serves_the_console_on_9001_and_logs_its_warnings(project):
+    visitor = Visitor(f"{project.healthy('minio')}:9001/", source="")
+    assert b"web/main.js" in visitor.send("GET", "").data
+    assert visitor.attempt(name="minioadmin", secret="minioadmin").status == 200
+    assert visitor.s3("GET", {}).status == 200 and visitor.send("GET", "metrics").status == 403
     log = project.log("minio")
-    assert WARNING in log and "MINIO_BROWSER is ignored" in log and "MINIO_ROOT" not in log
+    assert WARNING in log and "insecure-console is set" in log
+    assert "MINIO_BROWSER" not in log and "MINIO_ROOT" not in log
     project.shell("minio", manual.block("The commands in the image", "cairn admin status"))
 
 

@@ -117,6 +117,15 @@ httpRoute:
   parentRefs: []  # such as [{name: public}]; without parents there is no HTTPRoute
   hostnames: []
 
+# The console, behind the service RELEASE-console. With `service.tlsSecret` above, it speaks only TLS too.
+# Three keys of `config` concern it: `trusted-proxies` for a proxy with TLS, `insecure-console` to allow signing in
+# without TLS, and `public-url`, the S3 address that share links name. `kubectl port-forward` needs none of them.
+console:
+  enabled: true
+  service: {type: ClusterIP, port: 9001, annotations: {}}
+  ingress: {hosts: [], className: "", tlsSecret: "", annotations: {}}
+  httpRoute: {parentRefs: [], hostnames: []}
+
 # The website port, behind the service RELEASE-website. With `service.tlsSecret` above, it speaks only TLS too.
 website:
   enabled: false
@@ -128,6 +137,9 @@ website:
 networkPolicy:
   enabled: true
   s3From: []  # an empty list admits everybody
+  # An empty list admits nobody, until the console has an Ingress, an HTTPRoute or a service of another type. It then
+  # admits the same peers as `s3From`.
+  consoleFrom: []
   websiteFrom: []  # an empty list admits everybody
   adminFrom:  # an empty list admits nobody
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}

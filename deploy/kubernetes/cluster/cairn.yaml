@@ -15,7 +15,7 @@ spec:
       app.kubernetes.io/instance: cairn
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 7000}, {port: 9000}, {port: 9002}]
+    - ports: [{port: 7000}, {port: 9000}, {port: 9001}, {port: 9002}]
       from:
         - podSelector:
             matchLabels:
@@ -168,6 +168,25 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: cairn-setup}
 subjects:
   - {kind: ServiceAccount, name: cairn-setup, namespace: cairn}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: cairn-console
+  namespace: cairn
+  labels:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: console
+  annotations: {}
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: gateway
+  ports:
+    - {name: console, port: 9001, targetPort: console}
 ---
 apiVersion: v1
 kind: Service
@@ -785,6 +804,8 @@ spec:
               value: "/run/cairn"
             - name: CAIRN_CLUSTER_KEY_FILE
               value: "/etc/cairn/key/cluster-key"
+            - name: CAIRN_CONSOLE_LISTEN
+              value: "0.0.0.0:9001"
             - name: CAIRN_LISTEN
               value: "0.0.0.0:9000"
             - name: CAIRN_METADATA
@@ -792,6 +813,7 @@ spec:
           ports:
             - {name: admin, containerPort: 9002}
             - {name: s3, containerPort: 9000}
+            - {name: console, containerPort: 9001}
           args: [gateway]
           # The start may take half an hour, for example while a disk rebuilds its index.
           startupProbe:

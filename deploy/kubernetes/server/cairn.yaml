@@ -15,7 +15,7 @@ spec:
       app.kubernetes.io/instance: cairn
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 7000}, {port: 9000}, {port: 9002}]
+    - ports: [{port: 7000}, {port: 9000}, {port: 9001}, {port: 9002}]
       from:
         - podSelector:
             matchLabels:
@@ -90,6 +90,25 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: cairn-setup}
 subjects:
   - {kind: ServiceAccount, name: cairn-setup, namespace: cairn}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: cairn-console
+  namespace: cairn
+  labels:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: console
+  annotations: {}
+spec:
+  type: ClusterIP
+  selector:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: server
+  ports:
+    - {name: console, port: 9001, targetPort: console}
 ---
 apiVersion: v1
 kind: Service
@@ -220,6 +239,8 @@ spec:
               value: "/run/cairn/tls.key"
             - name: CAIRN_CLUSTER_KEY_FILE
               value: "/etc/cairn/key/cluster-key"
+            - name: CAIRN_CONSOLE_LISTEN
+              value: "0.0.0.0:9001"
             - name: CAIRN_CREATE_CLUSTER
               value: "true"
             - name: CAIRN_DATA
@@ -235,6 +256,7 @@ spec:
           ports:
             - {name: admin, containerPort: 9002}
             - {name: s3, containerPort: 9000}
+            - {name: console, containerPort: 9001}
           args: [server]
           # The start may take half an hour, for example while a disk rebuilds its index.
           startupProbe:

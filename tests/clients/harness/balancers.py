@@ -1,5 +1,6 @@
 """Runs HAProxy and nginx with the configurations in deploy/loadbalancer. Only addresses and paths are replaced."""
 
+import re
 import socket
 from pathlib import Path
 
@@ -26,13 +27,16 @@ http {
 
 
 class Balancer:
-    """A load balancer in front of the three gateways of a cluster. It runs during a `with` block."""
+    """A load balancer in front of up to three gateways of a cluster. It runs during a `with` block."""
+
+    console_path = "/"
 
     def __init__(self, cluster):
         self.directory = cluster.directory
         self.gateways = cluster.processes("gateway")
-        self.port = free_port()
+        self.port, self.console_port = free_port(), free_port()
         self.url = f"https://127.0.0.1:{self.port}"
+        self.console_url = f"https://127.0.0.1:{self.console_port}{self.console_path}"
         self.certificate = self.directory / "balancer.pem"
 
     def __enter__(self):
@@ -59,10 +63,13 @@ class Balancer:
         """Copies a file from deploy/loadbalancer, and puts in the addresses of this test. Returns the copy's path."""
         text = (SHIPPED / name).read_text()
         text = text.replace("0.0.0.0:443", f"127.0.0.1:{self.port}").replace("/etc/cairn/s3.pem", str(self.certificate))
+        text = text.replace("0.0.0.0:9443", f"127.0.0.1:{self.console_port}")
+        for absent in range(len(self.gateways) + 1, 4):
+            text = re.sub(rf" *server .*10\.0\.2\.{absent}:.*\n", "", text)
         for number, gateway in enumerate(self.gateways, 1):
             shipped, admin_port = f"10.0.2.{number}:9000", gateway["admin_address"].rpartition(":")[2]
             text = text.replace(f"{shipped} port 7001", f"{shipped} port {admin_port}")
-            text = text.replace(shipped, gateway["address"])
+            text = text.replace(shipped, gateway["address"]).replace(f"10.0.2.{number}:9001", gateway["console_address"])
         assert "0.0.0.0" not in text and "10.0.2." not in text, f"{name} has an address that the test does not know"
         (self.directory / name).write_text(text)
         return self.directory / name
@@ -77,6 +84,7 @@ class HAProxy(Balancer):
 
 class Nginx(Balancer):
     name = "nginx"
+    console_path = "/console/"
 
     def command(self):
         self.copy_configuration("nginx.conf")

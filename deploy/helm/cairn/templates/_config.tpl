@@ -9,6 +9,11 @@ config: /run/cairn/zone.toml
 {{- end }}
 {{- if .servesS3 }}
 listen: "{{ .Values.listenAddress }}:9000"
+{{- if (include "cairn.console" . | fromYaml).enabled }}
+console-listen: "{{ .Values.listenAddress }}:9001"
+{{- else }}
+console-listen: "off"
+{{- end }}
 {{- if (.Values.website).enabled }}
 website-listen: "{{ .Values.listenAddress }}:9003"
 {{- end }}

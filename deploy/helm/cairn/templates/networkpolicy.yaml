@@ -1,4 +1,5 @@
 {{- if .Values.networkPolicy.enabled }}
+{{- $console := include "cairn.console" . | fromYaml }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{- include "cairn.metadata" . | nindent 2 }}
@@ -7,7 +8,7 @@ spec:
     matchLabels: {{- include "cairn.labels" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 7000}, {port: 9000}, {port: 9002}]
+    - ports: [{port: 7000}, {port: 9000}, {{ if $console.enabled }}{port: 9001}, {{ end }}{port: 9002}]
       from:
         - podSelector:
             matchLabels: {{- include "cairn.labels" . | nindent 14 }}
@@ -15,6 +16,13 @@ spec:
       {{- with .Values.networkPolicy.s3From }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- $isPublished := or $console.ingress.hosts $console.httpRoute.parentRefs (ne $console.service.type "ClusterIP") }}
+    {{- if and $console.enabled (or $isPublished .Values.networkPolicy.consoleFrom) }}
+    - ports: [{port: 9001}]
+      {{- with .Values.networkPolicy.consoleFrom | default .Values.networkPolicy.s3From }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
     {{- if (.Values.website).enabled }}
     - ports: [{port: 9003}]
       {{- with .Values.networkPolicy.websiteFrom }}

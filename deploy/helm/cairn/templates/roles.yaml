@@ -93,6 +93,9 @@ spec:
             - {name: admin, containerPort: 9002}
             {{- if .servesS3 }}
             - {name: s3, containerPort: 9000}
+            {{- if (include "cairn.console" . | fromYaml).enabled }}
+            - {name: console, containerPort: 9001}
+            {{- end }}
             {{- if (.Values.website).enabled }}
             - {name: website, containerPort: 9003}
             {{- end }}

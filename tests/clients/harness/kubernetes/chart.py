@@ -17,15 +17,16 @@ SEPARATE = ("volumes.yaml", "ingress.yaml", "httproute.yaml")
 HEADER = "# Rendered from deploy/helm/cairn: see ../README.md.\n"
 
 
-def render(values, namespace="cairn"):
+def render(values, namespace="cairn", chart=CHART):
     """Returns the manifests of the Helm release `cairn` as text."""
-    command = [BIN / "helm", "template", "cairn", CHART, "-n", namespace, "--kube-version", KUBERNETES, "-f", "-"]
+    command = [BIN / "helm", "template", "cairn", chart, "-n", namespace, "--kube-version", KUBERNETES, "-f", "-"]
     return run(command, input=json.dumps(values).encode()).stdout.decode()
 
 
-def objects(values):
+def objects(values, chart=CHART):
     """Returns the parsed manifests by kind and name."""
-    return {(item["kind"], item["metadata"]["name"]): item for item in yaml.safe_load_all(render(values)) if item}
+    items = yaml.safe_load_all(render(values, chart=chart))
+    return {(item["kind"], item["metadata"]["name"]): item for item in items if item}
 
 
 def rendered_files(mode):
