@@ -69,7 +69,8 @@ class Balancer:
         for number, gateway in enumerate(self.gateways, 1):
             shipped, admin_port = f"10.0.2.{number}:9000", gateway["admin_address"].rpartition(":")[2]
             text = text.replace(f"{shipped} port 7001", f"{shipped} port {admin_port}")
-            text = text.replace(shipped, gateway["address"]).replace(f"10.0.2.{number}:9001", gateway["console_address"])
+            text = text.replace(shipped, gateway["address"])
+            text = text.replace(f"10.0.2.{number}:9001", gateway["console_address"])
         assert "0.0.0.0" not in text and "10.0.2." not in text, f"{name} has an address that the test does not know"
         (self.directory / name).write_text(text)
         return self.directory / name
