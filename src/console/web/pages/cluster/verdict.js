@@ -1,0 +1,98 @@
+// Decides the one sentence about the cluster. It says "safe" only if every figure is known and agrees.
+
+import { count } from "../../lib/format.js";
+import { devices, endangeredBlobs, isAway, membersMayFail } from "./figures.js";
+import { RUNBOOKS } from "./runbooks.js";
+
+/** @typedef {import("./figures.js").Figures} Figures */
+/** @typedef {{tone: import("../../ui/notice.js").Tone, title: string, short: string}} Verdict */
+
+export const UNKNOWN_VERDICT = verdictFor(RUNBOOKS.unknown);
+
+/**
+ * @param {Figures} figures
+ * @returns {Verdict}
+ */
+export function verdictOf({ status, heal }) {
+  if (heal?.unreadable) {
+    return { tone: "bad", title: `${count(heal.unreadable, "blob")} cannot be read now`, short: "Data unreadable" };
+  }
+  const [first] = problemsOf(status);
+  if (first) return { ...verdictFor(first.runbook), title: first.title };
+  // The healer's summary can be some seconds newer than the status.
+  if (endangeredBlobs(heal)) return verdictFor(RUNBOOKS.below_full_redundancy);
+  const spare = status.disks_may_fail;
+  if (spare === null || (heal && endangeredBlobs(heal) === null)) return UNKNOWN_VERDICT;
+  if (spare === 0) return intactBut("no disk may fail", "No redundancy");
+  if (membersMayFail(status) < 1) return intactBut("no metadata member may fail", "Fragile metadata");
+  const shared = sharedDevices(status);
+  if (shared.length > 0)
+    return intactBut(`${shared.flat().length} disks share ${count(shared.length, "device")}`, "Shared device");
+  return { tone: "good", title: `All data is safe; any ${count(spare, "disk")} may fail`, short: "Data is safe" };
+}
+
+/**
+ * Groups the problems by kind, the most urgent kind first.
+ * @param {Figures["status"]} status
+ */
+export function problemsOf(status) {
+  const found = Map.groupBy(status.problems, ({ kind }) => (kind in RUNBOOKS ? kind : "unknown"));
+  return Object.entries(RUNBOOKS).flatMap(([kind, runbook]) => {
+    const texts = found.get(kind)?.map(({ text }) => text);
+    if (!texts) return [];
+    const title = texts.length > 1 && runbook.plural ? `${texts.length} ${runbook.plural}` : runbook.title;
+    return { kind, runbook, title, texts };
+  });
+}
+
+/**
+ * Says which further failures the objects and the metadata survive.
+ * @param {Figures} figures
+ */
+export function tolerances(figures) {
+  const shared = sharedDevices(figures.status).length > 0 && "Disks on one device fail together: give each its own.";
+  return [ofObjects(figures), shared, ofMetadata(figures.status)].filter(Boolean).join(" ");
+}
+
+/** @param {Figures} figures */
+function ofObjects({ status, heal }) {
+  if (heal?.unreadable) return "Objects are stored as blobs. Bring the missing disks back before you replace any.";
+  if (heal?.can_lose?.[0]) return "One more failed disk can make objects unreadable.";
+  if (endangeredBlobs(heal)) return "The healer knows of no unreadable object.";
+  if (status.disks_may_fail === null) return "The number of disks that may fail is unknown.";
+  if (status.disks_may_fail === 0) return "A failed disk can lose objects.";
+  return `Objects survive the loss of ${count(status.disks_may_fail, status.disks.some(isAway) ? "more disk" : "disk")}.`;
+}
+
+/** @param {Figures["status"]} status */
+function ofMetadata(status) {
+  const spare = membersMayFail(status);
+  if (spare < 0) return "A shard of the metadata lacks a working majority.";
+  if (spare === 0) return "The metadata stops if one of its working members fails.";
+  // Only the members inside `cairn server` have no address.
+  const isOnDisks = status.nodes.some(({ role, address }) => role === "metadata" && !address);
+  const lost = isOnDisks ? `${spare} of the disks that hold it` : count(spare, "member");
+  return `The metadata works without ${lost}; beyond that, requests fail until it is back or recovered.`;
+}
+
+/** @param {Figures["status"]} status */
+function sharedDevices(status) {
+  return devices(status).filter((disks) => disks.length > 1);
+}
+
+/**
+ * @param {import("./runbooks.js").Runbook} runbook
+ * @returns {Verdict}
+ */
+function verdictFor({ isGrave, title, short }) {
+  return { tone: isGrave ? "bad" : "warning", title, short };
+}
+
+/**
+ * @param {string} limit
+ * @param {string} short
+ * @returns {Verdict}
+ */
+function intactBut(limit, short) {
+  return { tone: "info", title: `All data is intact, but ${limit}`, short };
+}

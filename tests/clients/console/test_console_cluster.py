@@ -1,0 +1,407 @@
+"""The page Cluster, and the mark of health in the sidebar."""
+
+import copy
+import os
+import re
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+import urllib3
+from playwright.sync_api import expect
+
+from harness.accounts import Keys, random_name
+from harness.console import AWKWARD_TEXTS, WEB
+from harness.identity import allow, policy, trusting
+from harness.places import CHECKOUT
+from harness.steady_load import COUNTS_PREFIX
+from harness.waiting import DEADLINE_SECONDS, wait_until
+
+LONG = {"timeout": DEADLINE_SECONDS * 1_000}
+SAFE = "All data is safe; any 2 disks may fail"
+SHARED = "All data is intact, but 6 disks share 1 device"
+UNKNOWN = "The state of the data is unknown"
+STATUS, HEAL = re.compile(r"/api/admin/status"), re.compile(r"/api/admin/heal")
+
+
+def verdict(console):
+    return console.card("Health").get_by_role("heading", level=2)
+
+
+def mark(console):
+    return console.page.locator(".health-mark")
+
+
+def tile(console, number):
+    return console.page.locator(".disk", has=console.page.get_by_text(f"Disk {number}", exact=True))
+
+
+def shown_count(console):
+    return console.card("Healing").locator(".key-figure strong")
+
+
+def printed_count(server):
+    found = re.search(r"below full redundancy: (\d+)", server.admin.command("heal", "status").stdout.decode())
+    return found[1] if found else "unknown"
+
+
+def disk_states(server):
+    return {disk["disk"]: disk["state"] for disk in server.admin.status()["disks"]}
+
+
+def fill(server, objects):
+    s3, body = server.s3(), os.urandom(300_000)
+    s3.create_bucket(Bucket="photos")
+    for number in range(objects):
+        s3.put_object(Bucket="photos", Key=str(number), Body=body)
+    wait_until(lambda: printed_count(server) == "0", "all blobs are whole")
+    return body
+
+
+def pull(directory):
+    """Leaves an empty directory, as an unmount does. Returns the new place of the contents."""
+    aside = directory.rename(directory.with_name(f"{directory.name}-pulled"))
+    directory.mkdir()
+    return aside
+
+
+def begin(console, verb, number):
+    console.click(f"Disk {number}")
+    console.click(f"{verb} disk {number}")
+    if verb in ("Replace", "Remove"):
+        console.field(f"Type “disk {number}” to confirm").fill(f"disk {number}")
+
+
+def finish(console, verb):
+    console.click(verb)
+    expect(console.page.get_by_role("dialog")).to_have_count(0, **LONG)
+
+
+class Staged:
+    """Shows changed copies of a healthy store's answers, in which each disk has its own device."""
+
+    def __init__(self, visit, store):
+        wait_until(lambda: store.admin.status()["disks_may_fail"] and printed_count(store) == "0", "the store is whole")
+        self.status, self.heal = {**store.admin.status(), "problems": []}, store.admin.heal_status()
+        for disk in self.status["disks"]:
+            disk.update(device=str(disk["disk"]), capacity_bytes=16 << 40, free_bytes=10 << 40, used_bytes=6 << 40)
+        for node in self.status["nodes"]:
+            node["name"] = node["name"].replace(str(store.data), "/srv/cairn")
+        self.changes = {}, {}
+        self.console = visit(store, "cluster", who=False)
+        self.console.page.route(STATUS, lambda route: route.fulfill(json=self.status | self.changes[0]))
+        self.console.page.route(HEAL, lambda route: route.fulfill(json=self.heal | self.changes[1]))
+        self.console.sign_in(store)
+        expect(verdict(self.console)).to_have_text(SAFE)
+
+    def show(self, heal=None, **status):
+        self.changes = status, heal or {}
+        self.console.page.evaluate("document.querySelector('cairn-view').reload()")
+        return self.console
+
+    def shards_with(self, *changes):
+        shards = copy.deepcopy(self.status["shards"])
+        shards[-1]["members"] = [shards[-1]["members"][0] | change for change in changes]
+        return shards
+
+
+@pytest.fixture
+def staged(visit, store):
+    return Staged(visit, store)
+
+
+@pytest.mark.faults
+def test_a_pulled_disk_looks_dead_and_its_replacement_heals_as_heal_status_says(visit, own_server):
+    server = own_server.start()
+    body = fill(server, 40)
+    console = visit(server, "cluster")
+    expect(verdict(console)).to_have_text(SHARED, **LONG)
+    pulled = time.monotonic()
+    shutil.rmtree(pull(server.disks()[4]))
+    expect(verdict(console)).to_have_text("A disk is missing or cannot be read", timeout=10_000)
+    print(f"{COUNTS_PREFIX}the console showed a pulled disk after {time.monotonic() - pulled:.1f} s")
+    expect(mark(console)).to_have_text("Disk missing")
+    expect(tile(console, 5)).to_contain_text("Use unknown")
+    wait_until(lambda: printed_count(server) == "40", "the healer has counted")
+    expect(shown_count(console)).to_have_text("40")
+    expect(console.card("Health")).to_contain_text("CairnRedundancyNotRestored", **LONG)
+    console.examine("cluster-dead-disk")
+
+    console.click("Replace disk 5")
+    for wrong in ["disk 4", *AWKWARD_TEXTS]:
+        console.field("Type “disk 5” to confirm").fill(wrong)
+        console.click("Replace")
+        console.sees("Nothing was changed")
+    assert disk_states(server)[5] == "missing"
+    console.field("Type “disk 5” to confirm").fill("disk 5")
+    finish(console, "Replace")
+
+    def agreed_count():
+        printed = printed_count(server)
+        return shown_count(console).inner_text() == printed and printed
+
+    # The page follows by one pause, so each round waits until it has caught up.
+    wait_until(lambda: wait_until(agreed_count, "the page agrees with heal status") == "0", "both reach zero")
+    expect(verdict(console)).to_have_text(SHARED, **LONG)
+    assert disk_states(server) == dict.fromkeys([1, 2, 3, 4, 6, 7], "active")
+    verified = server.admin.show("heal", "verify")
+    assert (verified["unreadable"], verified["can_lose"]) == (0, {})
+    assert server.s3().get_object(Bucket="photos", Key="0")["Body"].read() == body
+
+
+@pytest.mark.faults
+def test_a_disk_is_drained_removed_and_admitted_again(visit, own_server):
+    server = own_server.start()
+    fill(server, 0)
+    console = visit(server, "cluster")
+    begin(console, "Drain", 6)
+    console.click("Drain")
+    expect(console.front).to_contain_text("4+2 needs 6 disks, 5 would be left", **LONG)
+    assert disk_states(server)[6] == "active"
+    console.field("Change to a geometry with fewer fragments").check()
+    finish(console, "Drain")
+    assert disk_states(server)[6] == "draining"
+    expect(tile(console, 6)).to_contain_text("drained", **LONG)
+    begin(console, "Remove", 6)
+    finish(console, "Remove")
+    assert 6 not in disk_states(server)
+    console.button("1 removed disk").click(**LONG)
+    console.click("Admit disk 6")
+    finish(console, "Admit")
+    assert disk_states(server)[6] == "active"
+
+
+@pytest.mark.faults
+def test_unreadable_data_looks_grave_and_is_given_up_only_after_a_refusal(visit, own_server):
+    server = own_server.start()
+    fill(server, 3)
+    for directory in server.disks()[3:]:
+        pull(directory)
+    console = visit(server, "buckets")
+    expect(mark(console)).to_have_text("Data unreadable", **LONG)
+    mark(console).click()
+    expect(verdict(console)).to_have_text("3 blobs cannot be read now")
+    begin(console, "Remove", 6)
+    expect(console.front.get_by_role("checkbox")).to_have_count(0)
+    console.click("Remove")
+    expect(console.field("Lose up to 3 blobs for good")).not_to_be_checked(**LONG)
+    console.examine("cluster-remove-disk")
+    assert disk_states(server)[6] == "missing"
+    console.field("Lose up to 3 blobs for good").check()
+    finish(console, "Remove")
+    assert 6 not in disk_states(server)
+
+
+@pytest.mark.faults
+def test_the_page_looks_outdated_without_gateway_or_metadata_and_recovers(visit, own_cluster):
+    own_cluster.storage_count, own_cluster.gateway_count = 3, 1
+    cluster = own_cluster.start()
+    console, intact = visit(cluster, "cluster"), "All data is intact"
+    expect(verdict(console)).to_contain_text(intact, **LONG)
+    for role, reason in [("gateway", "The gateway does not answer"), ("metadata", "The metadata.* not answer")]:
+        victims = cluster.processes(role)[:2]
+        cluster.kill_processes(victims)
+        said = re.compile(rf"{reason}.*The figures below are \d+ (s|min) old")
+        expect(console.page.locator("cairn-view").first).to_contain_text(said, **LONG)
+        expect(verdict(console)).to_have_text(UNKNOWN)
+        expect(mark(console)).to_have_text("State unknown")
+        expect(tile(console, 1)).to_be_visible()
+        if role == "metadata":
+            console.examine("cluster-outdated")
+        cluster.start_processes(victims)
+        expect(verdict(console)).to_contain_text(intact, **LONG)
+        expect(mark(console)).not_to_have_text("State unknown")
+
+
+def test_a_job_is_paused_resumed_and_run(visit, store):
+    def job():
+        return next(job for job in store.admin.show("job", "list")["jobs"] if job["name"] == "collect")
+
+    console, requested = visit(store, "cluster"), job()["requested"]
+    console.click("Pause collect")
+    expect(console.button("Resume collect")).to_be_focused()
+    assert job()["state"] == "paused"
+    console.click("Resume collect")
+    expect(console.button("Pause collect")).to_be_focused()
+    assert job()["state"] != "paused"
+    console.click("Run collect")
+    wait_until(lambda: job()["served"] > requested, "the pass has run")
+
+
+def test_a_viewer_gets_no_actions_and_others_are_denied(visit, store, tenant):
+    name, iam = random_name("viewer"), store.client("iam")
+    user = iam.create_user(UserName=name)["User"]
+    iam.put_user_policy(UserName=name, PolicyName="own", PolicyDocument=policy(allow("sts:AssumeRole")))
+    iam.create_role(RoleName=name, AssumeRolePolicyDocument=trusting(user["Arn"]))
+    store.admin.command("role", "mark", name, "viewer")
+    key = iam.create_access_key(UserName=name)["AccessKey"]
+    console = visit(store, "cluster", who=False)
+    console.page.get_by_text("Assume a role").click()
+    console.field("Role").fill(name)
+    console.sign_in(Keys(key["AccessKeyId"], key["SecretAccessKey"]))
+    expect(console.card("Jobs")).to_contain_text("collect")
+    expect(console.card("Jobs").get_by_role("button")).to_have_count(0)
+    console.click("Disk 1")
+    console.sees(str(store.disks()[0]))
+    expect(console.front.get_by_role("button")).to_have_accessible_name("Close")
+    console.click("Close")
+    console.click("Usage")
+    expect(console.card("Storage")).to_be_visible()
+
+    console = visit(store, "cluster", who=tenant.account)
+    console.sees("Only administrators and viewers see the cluster")
+    expect(mark(console)).to_have_count(0)
+    console.open("usage")
+    console.sees("Only administrators and viewers see the usage")
+
+
+def test_replication_looks_late_while_it_is_paused(visit, own_server):
+    own_server.disk_count = 1
+    server = own_server.start()
+    console = visit(server, "cluster")
+    console.sees("No bucket is replicated")
+    expect(verdict(console)).to_have_text("All data is intact, but no disk may fail", **LONG)
+    server.s3().create_bucket(Bucket="photos")
+    server.admin.command("replication", "enable", "photos", "--bucket", "copies")
+    server.admin.command("replication", "pause", "photos")
+    server.s3().put_object(Bucket="photos", Key="cat", Body=bytes(2048))
+    console.click("Refresh replication")
+    expect(console.card("Replication")).to_contain_text(re.compile(r"photoscopiespaused.*\d s1 version, 2.0 KiB"))
+    console.examine("cluster-one-disk")
+
+
+def test_data_is_called_safe_only_if_every_figure_says_so(staged):
+    fragile = "All data is intact, but no metadata member may fail"
+    for changes, expected in [
+        ({"disks_may_fail": None}, UNKNOWN),
+        ({"shards": staged.shards_with({})}, fragile),
+        ({"heal": {"unreadable": None, "can_lose": None}}, UNKNOWN),
+        ({"shards": staged.shards_with({}, {}, {"is_learner": True})}, fragile),
+        ({"heal": {"awaits_voter": True}}, UNKNOWN),
+        ({"heal": {"can_lose": {"1": 5}}}, "Some data is below full redundancy"),
+        ({"problems": [{"kind": "of_a_later_release", "text": "news"}]}, UNKNOWN),
+        ({"disks_may_fail": 1}, "All data is safe; any 1 disk may fail"),
+    ]:
+        expect(verdict(staged.show(**changes))).to_have_text(expected)
+        expect(mark(staged.console)).to_have_attribute("title", expected)
+
+
+def test_capacity_counts_a_device_once_and_never_an_unknown_disk(staged):
+    for change, expected in [
+        ({}, "6.0 GiB free of 12.0 GiB"),
+        ({"device": "1"}, "1.0 GiB free of 2.0 GiB"),
+        ({"state": "down", "free_bytes": 0}, "unknown"),
+    ]:
+        disks = [disk | {"capacity_bytes": 2 << 30, "free_bytes": 1 << 30} | change for disk in staged.status["disks"]]
+        expect(staged.show(disks=disks).card("Capacity").locator(".key-figure")).to_have_text(expected)
+
+
+def test_every_kind_of_problem_has_a_runbook_that_the_manual_has_too():
+    kinds = re.findall(r'Self::\w+ => "(\w+)"', (CHECKOUT / "src/admin_listener/problems.rs").read_text())
+    source = (WEB / "pages/cluster/runbooks.js").read_text()
+    runbooks = re.findall(r'^  (\w+): \{.*?manual: "(.*?)#(.*?)"', source, re.M | re.S)
+    assert kinds and sorted(kinds) == sorted(kind for kind, _, _ in runbooks)
+    for _, file, section in runbooks:
+        assert f"\n## {section}\n" in (CHECKOUT / "docs/operate" / file).read_text()
+
+
+def test_a_failed_or_hanging_healer_never_hides_the_status(staged):
+    console, held = staged.console, []
+    console.page.route(HEAL, lambda route: route.abort())
+    expect(shown_count(staged.show())).to_have_text("unknown")
+    console.page.route(HEAL, lambda route: held.append(route))
+    expect(verdict(staged.show(disks_may_fail=1))).to_contain_text("any 1 disk")
+    (request,) = held
+    request.fulfill(json=staged.heal)
+    expect(shown_count(console)).to_have_text("0")
+    for request in held[1:]:
+        request.abort()
+
+
+def test_a_hidden_tab_asks_nothing_and_distrusts_its_figures_afterwards(staged):
+    console, page, held = staged.console, staged.console.page, []
+    page.clock.install()
+    page.reload()
+    expect(verdict(console)).to_have_text(SAFE)
+    page.evaluate("Object.defineProperty(document, 'hidden', {value: true, configurable: true}) && 0")
+    staged.show()
+    page.route(STATUS, lambda route: held.append(route))
+    page.clock.run_for(30_000)
+    assert held == []
+    page.evaluate("delete document.hidden; document.dispatchEvent(new Event('visibilitychange'))")
+    expect(verdict(console)).to_have_text(UNKNOWN)
+    expect(mark(console)).to_have_text("State unknown")
+    # The page and the mark share one request.
+    (request,) = wait_until(lambda: page.title() and held, "the status is requested")
+    request.fulfill(json=staged.status)
+    expect(verdict(console)).to_have_text(SAFE)
+
+
+def test_the_cluster_looks_right_when_healthy(staged):
+    staged.console.sees("The metadata works without 1 of the disks that hold it")
+    staged.console.examine("cluster-healthy")
+
+
+def test_the_cluster_looks_right_with_200_disks_a_rebuild_and_an_upgrade(staged):
+    nodes = [
+        {"node": n, "name": f"storage-{n}", "role": "storage", "address": "", "up": n != 11} for n in range(10, 20)
+    ]
+    disks = [staged.status["disks"][0] | {"disk": n + 1, "node": 10 + n // 20, "device": ""} for n in range(200)]
+    problems = [{"kind": "node_down", "text": "node 11 (storage-11) does not answer"}]
+    for disk in disks[20:40]:
+        disk["state"] = "down"
+        problems.append({"kind": "disk_down", "text": f"disk {disk['disk']} on node 11 cannot be reached"})
+    heal = {
+        "nodes": [{"node": n, "zone": f"rack-{n // 5 - 1}"} for n in range(10, 20)],
+        "can_lose": {"1": 1_212_408},
+        "rebuilt_bytes": 1 << 39,
+        "left_bytes": 3 << 39,
+        "bytes_per_second": 870 << 20,
+        "left_seconds": 1_800,
+        "stuck": [{"bucket": "photos", "key": key, "version": None, "reason": "damaged"} for key in AWKWARD_TEXTS],
+    }
+    upgrade = {"release": "0.3.0", "can_roll_back": True}
+    console = staged.show(heal, nodes=nodes, disks=disks, problems=problems, upgrade=upgrade)
+    for text in ["180 of 200 disks", "Zone rack-2", "lists 17 more", "Time left30 min", "0.3.0 is under way"]:
+        console.sees(text)
+    console.sees(AWKWARD_TEXTS[0])
+    console.page.get_by_text("Show each shard").click()
+    expect(console.card("Metadata shards").get_by_role("row")).to_have_count(len(staged.status["shards"]) + 1)
+    expect(tile(console, 21)).to_be_visible()
+    expect(tile(console, 1)).to_be_hidden()
+    console.page.get_by_text("20 active disks").first.click()
+    expect(tile(console, 1)).to_be_visible()
+    console.examine("cluster-large")
+
+
+@pytest.mark.alone
+def test_ten_open_consoles_share_the_surveys_of_an_idle_cluster(visit, own_cluster):
+    cluster, seconds = own_cluster.start(), 20
+
+    def counters():
+        stats = [Path(f"/proc/{process['pid']}/stat").read_text().split() for process in cluster.processes()]
+        return sum(int(stat[13]) + int(stat[14]) for stat in stats) / os.sysconf("SC_CLK_TCK"), time.monotonic()
+
+    def percent_of_a_core():
+        used, began = counters()
+        first.page.wait_for_timeout(seconds * 1_000)
+        used_later, ended = counters()
+        return 100 * (used_later - used) / (ended - began)
+
+    def surveys():
+        page = urllib3.request("GET", f"{cluster.admin.url}/metrics").data.decode()
+        return int(re.search(r"^cairn_status_pages_total (\d+)", page, re.M)[1])
+
+    first = visit(cluster, "cluster")
+    tabs = [first.page, *(first.context.new_page() for _ in range(9))]
+    for tab in tabs:
+        tab.goto(first.page.url)
+        expect(tab.get_by_role("heading", name=SHARED)).to_be_visible(**LONG)
+    assert not any(tab.evaluate("document.hidden") for tab in tabs)
+    began, before = time.monotonic(), surveys()
+    watched = percent_of_a_core()
+    assert 0 < surveys() - before <= (time.monotonic() - began) / 4 + 1
+    for tab in tabs:
+        tab.goto("about:blank")
+    print(f"{COUNTS_PREFIX}{watched:.1f} % of a core with ten consoles, {percent_of_a_core():.1f} % without")
