@@ -44,7 +44,7 @@ TIME_FIRST_ROWS = """(bucket) => new Promise((resolve) => {
     setTimeout(resolve, 60000, null);
     location.hash = `#/objects?bucket=${bucket}`;
 })"""
-# Returns the milliseconds from the choice of a file until it is stored.
+# Notes the milliseconds from the choice of a file until it is stored.
 TIME_UPLOAD = """async () => {
     const {uploads} = await import("./web/uploads/queue.js");
     addEventListener("change", (chosen) => uploads.addEventListener("stored", (stored) => {
@@ -152,9 +152,9 @@ def measure_upload(browser: Browser, store: Deployment, options: argparse.Namesp
         processes = browser.new_browser_cdp_session().send("SystemInfo.getProcessInfo")["processInfo"]
         before = {one["id"]: memory_mib(one["id"], "VmRSS") for one in processes if one["type"] == "renderer"}
         chooser.value.set_files(path)
-        ended = re.compile("1 file uploaded|failed")
-        expect(console.page.locator(".uploads")).to_contain_text(ended, timeout=UPLOAD_SECONDS_MAX * 1000)
-        console.sees("1 file uploaded")
+        headline = console.page.locator(".uploads strong").first
+        expect(headline).to_have_text(re.compile("^1 file uploaded|failed"), timeout=UPLOAD_SECONDS_MAX * 1000)
+        assert headline.inner_text() == "1 file uploaded", console.card("Uploads").inner_text()
         ours = options.upload_mib / console.page.evaluate("uploadMilliseconds / 1000")
         growth = max(memory_mib(pid, "VmHWM") - resident for pid, resident in before.items())
     assert s3.head_object(Bucket="films", Key=path.name)["ContentLength"] == path.stat().st_size
