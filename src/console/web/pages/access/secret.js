@@ -1,0 +1,74 @@
+// Shows a new secret once, with settings for clients. The secret lives only in this dialog.
+
+import { session } from "../../api/session.js";
+import { h } from "../../lib/dom.js";
+import { button, copyButton } from "../../ui/button.js";
+import { showDialog } from "../../ui/dialog.js";
+import { input } from "../../ui/form.js";
+import { source } from "../../ui/layout.js";
+import { notice } from "../../ui/notice.js";
+import { controlOf, muted } from "./parts.js";
+
+/** @import {KeyPair} from "./identities.js" */
+
+const GUESS = "The endpoint is a guess from this page's address. An administrator can set public-url to the right one.";
+
+/**
+ * @param {KeyPair} pair
+ * @param {{kind: "user" | "account", name: string}} owner
+ */
+export function showSecret(pair, owner) {
+  const { public_url, s3_has_tls, s3_port, region } = session();
+  const endpoint = public_url ?? `${s3_has_tls ? "https" : "http"}://${location.hostname}:${s3_port}`;
+  const aws = [
+    "[profile cairn]",
+    `endpoint_url = ${endpoint}`,
+    `region = ${region}`,
+    `aws_access_key_id = ${pair.access_key}`,
+    `aws_secret_access_key = ${pair.secret_key}`,
+  ];
+  const rclone = [
+    "[cairn]",
+    "type = s3",
+    "provider = Other",
+    `endpoint = ${endpoint}`,
+    `region = ${region}`,
+    `access_key_id = ${pair.access_key}`,
+    `secret_access_key = ${pair.secret_key}`,
+    // Before an upload rclone tries to create the bucket, which few users may do.
+    ...(owner.kind === "user" ? ["no_check_bucket = true"] : []),
+  ];
+  const dialog = showDialog(
+    { title: `New key of ${owner.kind} ${owner.name}`, wide: true },
+    notice("warning", h("strong", {}, "Copy the secret key now."), " Cairn never shows it again."),
+    keyField({ label: "Access key", value: pair.access_key }),
+    keyField({ label: "Secret key", value: pair.secret_key }),
+    settings("AWS CLI", aws, { file: "~/.aws/config", command: "aws --profile cairn s3 ls s3://BUCKET" }),
+    settings("rclone", rclone, { file: "~/.config/rclone/rclone.conf", command: "rclone ls cairn:BUCKET" }),
+    muted(!public_url && `${GUESS} `, "The AWS CLI reads endpoint_url since its versions 1.29 and 2.13."),
+    h(
+      "div",
+      {},
+      button("Done", () => dialog.close(), { kind: "primary" }),
+    ),
+  );
+}
+
+/** @param {{label: string, value: string}} parts */
+function keyField({ label, value }) {
+  const field = input(label, { name: "", value, readonly: true });
+  controlOf(field).onfocus = () => controlOf(field).select();
+  return h("div", { class: "access-secret" }, field, copyButton(label.toLowerCase(), value));
+}
+
+/** @type {(client: string, lines: string[], use: {file: string, command: string}) => HTMLElement} */
+function settings(client, lines, { file, command }) {
+  const [label, text] = [`${client} settings`, `${lines.join("\n")}\n`];
+  return h(
+    "div",
+    { class: "field" },
+    h("div", { class: "spread access-client" }, h("h3", {}, client), copyButton(label, text)),
+    source(label, text),
+    h("p", { class: "hint" }, "Add this to ", h("code", {}, file), ", and try ", h("code", {}, command)),
+  );
+}

@@ -1,0 +1,540 @@
+"""The console's pages of accounts, users, groups, roles, keys and policies.
+
+A test with the fixture `manage` runs twice: an administrator uses the admin API, and the account's owner uses IAM."""
+
+import json
+import re
+from urllib.parse import quote
+
+import pytest
+from playwright.sync_api import expect
+
+from harness.accounts import Keys, admin_cli, random_name
+from harness.console import AWKWARD_TEXTS
+from harness.identity import BUILT_IN, allow, code_of, deny, policy, trusting
+from harness.processes import clean_environment, run
+from harness.waiting import wait_until
+
+IDENTITY_CALLS = re.compile("/api/(iam|admin/)")
+
+
+@pytest.fixture(params=["administrator", "owner"])
+def manage(request, visit, tenant):
+    """Returns a function that opens a page of the tenant's account, always in the same tab."""
+    console = visit(tenant.store, "access-keys", who=tenant.account if request.param == "owner" else None)
+
+    def open_page(page, name=""):
+        show(console, f"access-{page}?account={tenant.account.display_name}&name={quote(name)}")
+        return console
+
+    return open_page
+
+
+def show(console, view):
+    """Opens another view, and waits until the old one has gone."""
+    heading = console.page.locator("h1").element_handle()
+    console.open(view)
+    heading.wait_for_element_state("hidden")
+
+
+def enter(console, fields):
+    for label, value in fields.items():
+        if label in ("Access", "Template", "Policy", "Group", "User", "Kind"):
+            console.field(label).select_option(label=value)
+        else:
+            console.field(label).fill(value)
+
+
+def act(console, button, submit=None, **fields):
+    """Opens a dialog, fills it in and submits it."""
+    console.click(button)
+    expect(console.page.get_by_role("dialog")).to_be_visible()
+    enter(console, fields)
+    console.submit(submit or button)
+
+
+def press(console, button):
+    """Submits a form that stays open, and waits for the outcome."""
+    console.click(button)
+    expect(console.button(button)).not_to_have_attribute("aria-busy", "true")
+
+
+def refused(console, button, message):
+    press(console, button)
+    expect(console.front.get_by_role("alert").first).to_contain_text(message)
+
+
+def take_secret(console):
+    keys = Keys(console.field("Access key").input_value(), console.field("Secret key").input_value())
+    console.submit("Done")
+    return keys
+
+
+def text_of(console, label):
+    return console.front.get_by_role("group", name=label, exact=True).text_content()
+
+
+def key_states(tenant, user):
+    return {
+        key["AccessKeyId"]: key["Status"] for key in tenant.iam.list_access_keys(UserName=user)["AccessKeyMetadata"]
+    }
+
+
+@pytest.mark.client("awscli")
+@pytest.mark.client("rclone")
+def test_the_copied_settings_of_a_new_user_work_in_aws_and_rclone(visit, tenant, tmp_path):
+    console = visit(tenant.store, "access", who=tenant.account, permissions=["clipboard-read", "clipboard-write"])
+    act(console, "Create user", Name="ann", Access="Read and write one bucket", Bucket=tenant.bucket)
+    console.sees("The endpoint is a guess")
+    expect(console.field("Secret key")).not_to_be_editable()
+    for client in ("AWS CLI", "rclone"):
+        press(console, f"Copy {client} settings")
+        copied = console.page.evaluate("navigator.clipboard.readText()")
+        assert f" = {tenant.store.endpoint}\n" in copied
+        (tmp_path / client).write_text(copied)
+    secret = take_secret(console).secret_key
+    expect(console.page.locator("dialog")).to_have_count(0)
+    assert secret not in console.page.content() + console.page.evaluate(
+        "JSON.stringify([location, localStorage, sessionStorage])"
+    )
+
+    (tmp_path / "note").write_text("hello")
+    run(["rclone", "--config", tmp_path / "rclone", "copy", tmp_path / "note", f"cairn:{tenant.bucket}"])
+    environment = clean_environment(AWS_CONFIG_FILE=str(tmp_path / "AWS CLI"), AWS_SHARED_CREDENTIALS_FILE="/dev/null")
+    aws = ["aws", "--profile", "cairn"]
+    assert run([*aws, "s3", "cp", f"s3://{tenant.bucket}/note", "-"], environment).stdout == b"hello"
+
+
+def test_the_keyboard_makes_a_user_who_reads_only_one_bucket(manage, tenant):
+    tenant.s3.create_bucket(Bucket=f"{tenant.bucket}-2")
+    namesake = f"ann-read-{tenant.bucket}"
+    tenant.policy(namesake, allow("*"))
+    console = manage("users")
+    console.sees("No users yet")
+    keyboard = console.page.keyboard
+    keyboard.press("Tab")
+    keyboard.press("Enter")
+    keyboard.type("ann")
+    keyboard.press("Tab")
+    keyboard.press("Tab")
+    keyboard.type(f"{tenant.bucket}\n")
+    expect(console.field("Access key")).to_be_focused()
+    keys = take_secret(console)
+    expect(console.button("Create user")).to_be_focused()
+    expect(console.link("ann")).to_be_visible()
+    assert tenant.rights(keys) == "rl"
+    assert code_of(keys.client(tenant.store).list_objects_v2, Bucket=f"{tenant.bucket}-2") == "AccessDenied"
+    assert tenant.admin("policy", "show", namesake)["document"] == policy(allow("*"))
+
+    console.click("Create user")
+    enter(console, {"Name": "ann", "Access": "Nothing yet"})
+    for _ in range(2):
+        refused(console, "Create user", "exists already")
+    assert list(key_states(tenant, "ann")) == [keys.access_key]
+
+
+def test_creating_a_user_goes_on_after_each_lost_answer(manage, tenant):
+    steps = ["user/create|=CreateUser", "policy/create|=CreatePolicy", "policy/attach|=AttachUserPolicy"]
+
+    def lose_answer(route):
+        if steps and re.search(steps[0], f"{route.request.url} {route.request.post_data}"):
+            steps.pop(0)
+            assert route.fetch().ok
+            route.abort()
+        else:
+            route.continue_()
+
+    console = manage("users")
+    console.page.route(IDENTITY_CALLS, lose_answer)
+    console.click("Create user")
+    enter(console, {"Name": "ann", "Bucket": tenant.bucket})
+    for state in ("whether the change was made", "ann exists, but creating the policy", "ann exists, but attaching"):
+        refused(console, "Create user", "The gateway does not answer")
+        console.sees(state)
+    console.submit("Create user")
+    assert tenant.rights(take_secret(console)) == "rl"
+    assert len(tenant.iam.list_policies(Scope="Local")["Policies"]) == 1
+
+
+def test_each_template_grants_its_rights_and_no_more(visit, tenant):
+    console = visit(tenant.store, "access", who=tenant.account)
+    tenant.s3.put_object(Bucket=tenant.bucket, Key="a*/file", Body=b"")
+    for template, rights in [("Read one prefix", "r"), ("Read and write one prefix", "rw")]:
+        act(console, "Create user", Name=rights, Access=template, Bucket=tenant.bucket, Prefix="a*")
+        keys = take_secret(console)
+        assert [tenant.rights(keys, key) for key in ("a*/file", "ab/file", "a*b/file", "file")] == [rights, "", "", ""]
+        assert keys.client(tenant.store).list_objects_v2(Bucket=tenant.bucket, Prefix="a*/")["KeyCount"] == 1
+    act(console, "Create user", Name="camera", Access="Only upload to one bucket", Bucket=tenant.bucket)
+    camera = take_secret(console)
+    assert tenant.rights(camera) == "w"
+    upload = camera.client(tenant.store).put_object
+    for acl, code in [("private", None), ("public-read", "AccessDenied")]:
+        assert code_of(upload, Bucket=tenant.bucket, Key="new", ACL=acl) == code
+    console.click("Create user")
+    enter(console, {"Name": "idle", "Access": "Nothing yet"})
+    console.field("Create an access key").uncheck()
+    console.submit("Create user")
+    assert (tenant.admin("user", "show", "idle")["policies"], key_states(tenant, "idle")) == ([], {})
+
+
+def test_a_user_gets_and_loses_keys_policies_and_groups_and_is_deleted(manage, tenant):
+    first = tenant.user("ann", allow("s3:PutObject"), PermissionsBoundary=f"{BUILT_IN}AmazonS3FullAccess")
+    tenant.iam.create_group(GroupName="staff")
+    tenant.policy("lists", allow("s3:ListBucket"), Path="/team/")
+    console = manage("user", "ann")
+    expect(console.card("Summary")).to_contain_text("aws/AmazonS3FullAccess")
+    expect(console.card("Inline policies")).to_contain_text("own")
+    console.click("Create key")
+    second = take_secret(console)
+    act(console, f"Disable {first.access_key}", "Disable key")
+    assert key_states(tenant, "ann") == {first.access_key: "Inactive", second.access_key: "Active"}
+    console.click(f"Enable {first.access_key}")
+    console.button(f"Disable {first.access_key}").wait_for()
+    act(console, f"Delete {second.access_key}", "Delete key")
+    assert key_states(tenant, "ann") == {first.access_key: "Active"}
+
+    act(console, "Attach policy", Policy="aws/AmazonS3ReadOnlyAccess")
+    assert tenant.rights(first) == "rwl"
+    act(console, "Detach aws/AmazonS3ReadOnlyAccess", "Detach")
+    console.click("Attach policy")
+    console.field("Policy").select_option(index=1)
+    console.submit("Attach policy")
+    assert tenant.rights(first) == "wl"
+    act(console, "Add to group", Group="staff")
+    assert tenant.admin("group", "show", "staff")["members"] == ["ann"]
+    act(console, "Leave staff", "Leave")
+    assert tenant.admin("group", "show", "staff")["members"] == []
+    tenant.iam.add_user_to_group(GroupName="staff", UserName="ann")
+    act(console, "Delete user")
+    console.sees("No users yet")
+    assert tenant.iam.list_users()["Users"] == []
+
+
+def test_a_group_gives_its_policies_to_its_members_until_it_is_deleted(manage, tenant):
+    users = [tenant.user("ann"), tenant.user("bob")]
+    console = manage("groups")
+    act(console, "Create group", Name="readers")
+    act(console, "Add member", User="ann")
+    act(console, "Attach policy", Policy="aws/AmazonS3ReadOnlyAccess")
+    act(console, "Add member", User="bob")
+    console.link("bob").wait_for()
+    act(console, "Remove ann", "Remove")
+    assert [tenant.rights(user) for user in users] == ["", "rl"]
+    act(console, "Delete group")
+    console.sees("No groups yet")
+    assert (tenant.iam.list_groups()["Groups"], tenant.rights(users[1])) == ([], "")
+
+
+def test_a_role_is_created_changed_revoked_and_deleted(manage, tenant):
+    ann, arn = tenant.user("ann", Path="/team/"), tenant.arn("role/backup")
+    console = manage("roles")
+    act(console, "Create role", Name="backup", **{"Trusted user": "ann"})
+    act(console, "Attach policy", Policy="aws/AmazonS3FullAccess")
+    act(console, "Change longest session", "Save", Hours="2.5")
+    console.sees("2.5 hours")
+    session = tenant.assume(arn, by=ann)
+    assert tenant.rights(session) == "rwl"
+    console.page.get_by_text("Start from a template").click()
+    provider = {"Template": "Everybody at an OIDC provider", "Provider's URL": "https://127.0.0.1/a", "Client id": "c"}
+    for fields, principal in [
+        (provider, {"Federated": tenant.arn("oidc-provider/127.0.0.1/a")}),
+        ({"Template": "Another account", "Account id": "123456789012"}, {"AWS": "arn:aws:iam::123456789012:root"}),
+        ({"Template": "This account"}, {"AWS": tenant.account.arn}),
+    ]:
+        enter(console, fields)
+        press(console, "Use template")
+        press(console, "Save")
+        role = tenant.iam.get_role(RoleName="backup")["Role"]
+        assert role["AssumeRolePolicyDocument"]["Statement"][0]["Principal"] == principal
+        assert role["MaxSessionDuration"] == 9000
+    act(console, "End sessions")
+    wait_until(lambda: code_of(session.client(tenant.store).list_buckets), "the old session is refused")
+    wait_until(lambda: tenant.rights(tenant.assume(arn)) == "rwl", "a new session works")
+    act(console, "Delete role")
+    console.sees("No roles yet")
+    assert tenant.iam.list_roles()["Roles"] == []
+
+
+def test_the_editor_shows_the_servers_error_and_the_change_of_somebody_else(manage, tenant):
+    ann, arn = tenant.user("ann"), tenant.arn("policy/work")
+    console = manage("policies")
+    act(console, "Create policy", Name="work", Bucket=tenant.bucket)
+    tenant.iam.attach_user_policy(UserName="ann", PolicyArn=arn)
+    assert tenant.rights(ann) == "rl"
+    console.field("Document").fill(policy(allow("s3:*", Effect="Perhaps")))
+    refused(console, "Save", re.compile("Perhaps.*Request id"))
+
+    theirs = policy(allow("s3:ListBucket"))
+    for _ in range(4):
+        tenant.iam.create_policy_version(PolicyArn=arn, PolicyDocument=theirs, SetAsDefault=True)
+    console.field("Document").fill(policy(allow("s3:PutObject")))
+    refused(console, "Save", "Somebody else has changed")
+    assert (text_of(console, "Their version"), tenant.rights(ann)) == (theirs, "l")
+    press(console, "Save")
+    assert tenant.rights(ann) == "w"
+
+    console.click("Delete policy")
+    refused(console, "Delete policy", "detach it")
+    assert len(tenant.iam.list_policy_versions(PolicyArn=arn)["Versions"]) == 5
+    tenant.iam.detach_user_policy(UserName="ann", PolicyArn=arn)
+    console.submit("Delete policy")
+    console.sees("No policies yet")
+    assert code_of(tenant.iam.get_policy, PolicyArn=arn) == "NoSuchEntity"
+
+
+def test_the_answer_to_a_question_shows_the_deciding_statement(manage, tenant):
+    reading = allow("s3:GetObject", [tenant.objects, "arn:aws:s3:::photos/🪨"], Sid="Read")
+    guests = deny("s3:*", Condition={"IpAddress": {"aws:SourceIp": "127.0.0.9/32"}})
+    tenant.user("ann")
+    document = json.dumps({"Version": "2012-10-17", "Statement": [reading, guests]}, ensure_ascii=False)
+    tenant.iam.create_policy(PolicyName="work", PolicyDocument=document)
+    tenant.admin("policy", "attach", "work", "--user", "ann")
+    console = manage("policy", "work")
+    expect(console.card("Attached to")).to_contain_text("ann")
+    assert json.loads(console.field("Document").input_value()) == json.loads(document)
+    console.page.get_by_text("Conditions", exact=True).click()
+    for address, verdict, statement in [("127.0.0.1", "Allowed", reading), ("127.0.0.9", "Denied", guests)]:
+        enter(
+            console, {"Name": "ann", "Resource": f"{tenant.bucket}/file", "Condition values": f"aws:SourceIp={address}"}
+        )
+        press(console, "Check")
+        console.sees(re.compile(f"{verdict}: ann.*of policy 'work'"))
+        assert json.loads(text_of(console, "Deciding statement")) == statement
+    enter(console, {"Action": "s3:PutObject", "Condition values": ""})
+    press(console, "Check")
+    console.sees("none of the caller's policies allows it")
+    enter(console, {"Action": "s3:Dance"})
+    refused(console, "Check", "no action 's3:Dance'")
+
+
+def test_an_administrator_sees_the_deciding_statement_of_a_buckets_policy(visit, store, s3, bucket):
+    user = admin_cli(store).call("user", "create", random_name("user"))
+    statement = deny("s3:GetObject", f"arn:aws:s3:::{bucket}/*", Principal={"AWS": user["arn"]})
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
+    console = visit(store, f"access-user?name={user['user_name']}")
+    console.field("Resource").fill(f"{bucket}/file")
+    press(console, "Check")
+    console.sees("statement 1 of the bucket's policy")
+    assert json.loads(text_of(console, "Deciding statement")) == statement
+
+
+def test_an_owner_adds_changes_and_deletes_an_inline_policy(visit, tenant):
+    ann = tenant.user("ann", allow("s3:GetObject"))
+    console = visit(tenant.store, "access-user?name=ann", who=tenant.account)
+    console.click("Add inline policy")
+    enter(console, {"Name": "OWN", "Document": policy(allow("s3:PutObject"))})
+    refused(console, "Add inline policy", "exists already")
+    enter(console, {"Name": "more"})
+    console.submit("Add inline policy")
+    assert tenant.rights(ann) == "rw"
+    act(console, "Edit more", "Save", Document=policy(allow("s3:ListBucket")))
+    act(console, "Delete own", "Delete policy")
+    assert tenant.rights(ann) == "l"
+    enter(console, {"Action": "s3:ListBucket", "Resource": tenant.bucket})
+    press(console, "Check")
+    assert json.loads(text_of(console, "Deciding statement")) == allow("s3:ListBucket")
+    console.sees("a real request may end differently")
+
+
+def test_the_built_in_policies_are_those_of_the_server(visit, tenant):
+    console = visit(tenant.store, "access-policies")
+    names = [one["PolicyName"] for one in tenant.iam.list_policies(Scope="AWS")["Policies"]]
+    expect(console.card("Built-in policies").get_by_role("link")).to_have_text([f"aws/{name}" for name in names])
+    for name in names:
+        show(console, f"access-policy?name=aws/{name}")
+        stored = tenant.iam.get_policy_version(PolicyArn=BUILT_IN + name, VersionId="v1")["PolicyVersion"]
+        assert json.loads(text_of(console, "Document")) == stored["Document"]
+
+
+def test_an_account_is_created_disabled_enabled_and_deleted_by_its_name(visit, own_server):
+    own_server.settings["CAIRN_PUBLIC_URL"] = "https://127.0.0.2:8443"
+    own_server.start()
+    admin, console = admin_cli(own_server), visit(own_server, "access-accounts")
+    act(console, "Create account", Name="Sales EU", Namespace="eu", **{"E-mail address": "sales@example.org"})
+    console.sees("endpoint_url = https://127.0.0.2:8443")
+    expect(console.front).not_to_contain_text("guess")
+    assert take_secret(console).client(own_server).list_buckets()["Owner"]["DisplayName"] == "Sales EU"
+    act(console, "Disable Sales EU", "Disable account")
+    assert admin.call("account", "show", "Sales EU")["state"] == "disabled"
+    console.click("Enable Sales EU")
+    console.button("Disable Sales EU").wait_for()
+    console.click("Sales EU")
+    console.sees("Account Sales EU")
+    console.click("Keys")
+    console.sees("In the namespace eu")
+    console.click("Create key")
+    assert take_secret(console).client(own_server).list_buckets()["Owner"]["DisplayName"] == "Sales EU"
+    console.click("Accounts")
+    console.click("Delete Sales EU")
+    console.field("Type “Sales EU” to confirm").fill("Sales")
+    refused(console, "Delete account", "Nothing was changed")
+    assert "Sales EU" in admin.text("account", "list")
+    console.field("Type “Sales EU” to confirm").fill("Sales EU")
+    console.submit("Delete account")
+    assert "Sales EU" not in admin.text("account", "list")
+
+
+def test_a_user_who_may_list_nothing_replaces_the_key_of_the_sign_in(visit, tenant):
+    owner = visit(tenant.store, "access", who=tenant.account)
+    act(owner, "Create user", Name="ann", Access="Manage own access keys")
+    old = take_secret(owner)
+    tenant.user("joann")
+    tenant.iam.update_user(UserName="ann", NewPath="/team/")
+    assert code_of(old.client(tenant.store, "iam").create_access_key, UserName="joann") == "AccessDenied"
+    console = visit(tenant.store, "access-users", who=old)
+    console.sees(re.compile("iam:ListUsers.*ask an administrator.*Request id"))
+    show(console, "access?account=root")
+    console.sees("This is another account")
+    console.click("Access")
+    console.click("Create key")
+    new = take_secret(console)
+    for verb, answer in [("Delete", "Cancel"), ("Disable", "Disable key")]:
+        console.click(f"{verb} {old.access_key}")
+        console.sees("You signed in with this key")
+        console.submit(answer)
+    console.sign_in(new)
+    expect(console.page.get_by_role("row").filter(has_text="This sign-in")).to_contain_text(new.access_key)
+    assert key_states(tenant, "ann") == {old.access_key: "Inactive", new.access_key: "Active"}
+
+
+def test_a_refused_deletion_leaves_the_keys_and_an_unlisted_policy_can_be_typed(visit, tenant):
+    ann = tenant.user("ann")
+    clerk = tenant.user("clerk", allow("iam:*"), deny(["iam:DeleteUser", "iam:ListPolicies"]))
+    console = visit(tenant.store, "access-user?name=ann", who=clerk)
+    console.click("Attach policy")
+    console.field("Policy").fill("aws/AmazonS3ReadOnlyAccess")
+    console.submit("Attach policy")
+    console.click("Delete user")
+    refused(console, "Delete user", "iam:DeleteUser")
+    assert tenant.rights(ann) == "rl"
+
+
+def test_a_viewer_sees_every_page_and_no_button_that_changes_something(visit, store, tenant):
+    admin, name = admin_cli(store), random_name("auditor")
+    arn, key = admin.call("user", "create", name)["arn"], admin.call("key", "create", "--user", name)
+    store.client("iam").create_role(RoleName=name, AssumeRolePolicyDocument=trusting(arn))
+    admin.call("role", "mark", name, "viewer")
+    console = visit(store, f"access-role?name={name}", who=False)
+    console.page.get_by_text("Assume a role").click()
+    console.field("Role").fill(name)
+    console.sign_in(Keys(key["access_key"], key["secret_key"]))
+    console.sees("viewer: its sessions see the whole cluster")
+    for view, text in populate(tenant).items():
+        show(console, view)
+        console.sees(text)
+        expect(console.page.locator("main .loading, main [role=alert]")).to_have_count(0)
+        assert set(console.page.locator("main button").all_inner_texts()) <= {"Check", "Previous", "Next"}
+
+
+def test_a_list_has_the_users_beyond_the_servers_first_page(visit, tenant):
+    for number in range(1001):
+        tenant.iam.create_user(UserName=f"user-{number:04}")
+    for who in (tenant.store, tenant.account):
+        console = visit(tenant.store, f"access?account={tenant.account.account_id}", who=who)
+        console.sees("1 to 100 of 1,001")
+        console.field("Filter by name").fill("R-1000")
+        expect(console.page.get_by_role("table").get_by_role("link")).to_have_text(["user-1000"])
+
+
+def test_awkward_texts_stay_text_in_names_prefixes_questions_and_addresses(manage, tenant):
+    console = manage("user")
+    console.sees("The address has no name")
+    for text in AWKWARD_TEXTS:
+        for page in ("user", "policy"):
+            expect(manage(page, text).front.get_by_role("alert")).to_contain_text("Request id")
+    manage("policies").click("Create policy")
+    for text in AWKWARD_TEXTS:
+        enter(console, {"Name": text, "Template": "Read one prefix", "Bucket": text, "Prefix": text})
+        refused(console, "Use template", "A bucket's name has")
+        enter(console, {"Bucket": "photos"})
+        press(console, "Use template")
+        document, prefix = console.field("Document").input_value(), console.field("Prefix").input_value()
+        assert (
+            json.loads(document)["Statement"][2]["Resource"] == f"arn:aws:s3:::photos/{prefix.replace('?', '${?}')}/*"
+        )
+        assert "\u202e" not in document
+        enter(console, {"Document": text})
+        refused(console, "Create policy", "Request id")
+    console.submit("Cancel")
+    tenant.user("ann")
+    manage("user", "ann").page.get_by_text("Conditions", exact=True).click()
+    for text in AWKWARD_TEXTS:
+        enter(console, {"Resource": f"photos/{text}", "Condition values": f"aws:UserAgent={text.splitlines()[0]}"})
+        press(console, "Check")
+        console.sees(f"Denied: ann may not do s3:GetObject on arn:aws:s3:::photos/{text[:4]}")
+    assert tenant.iam.list_policies(Scope="Local")["Policies"] == []
+
+
+def test_awkward_texts_in_the_other_dialogs_get_the_servers_refusal(visit, store):
+    console = visit(store, "access")
+    for noun, labels, fixed in [
+        ("account", ["Name", "E-mail address", "Namespace"], {}),
+        ("user", ["Name"], {"Bucket": "photos"}),
+        ("group", ["Name"], {}),
+        ("role", ["Name", "Trusted user"], {}),
+        ("role", ["Name", "Account id"], {"Template": "Another account"}),
+        ("role", ["Name", "Provider's URL", "Client id"], {"Template": "Everybody at an OIDC provider"}),
+    ]:
+        show(console, f"access-{noun}s?case={labels[-1]}")
+        console.click(f"Create {noun}")
+        for text in AWKWARD_TEXTS:
+            enter(console, fixed | dict.fromkeys(labels, text))
+            refused(console, f"Create {noun}", re.compile(f"^'{re.escape(text[:4])}.* is not a"))
+        console.submit("Cancel")
+
+
+def populate(tenant):
+    """Fills an account. Returns each of its views, with a text that the view shows."""
+    reports = tenant.policy("read-reports", allow(["s3:GetObject", "s3:GetObjectVersion"], "arn:aws:s3:::reports/*"))
+    tenant.iam.create_group(GroupName="analysts")
+    tenant.iam.attach_group_policy(GroupName="analysts", PolicyArn=f"{BUILT_IN}AmazonS3ReadOnlyAccess")
+    tenant.user("build-server")
+    for name in ("ann", "bob.meier@example.org"):
+        tenant.user(name, allow("s3:ListAllMyBuckets"))
+        tenant.iam.add_user_to_group(GroupName="analysts", UserName=name)
+        tenant.iam.attach_user_policy(UserName=name, PolicyArn=reports)
+    tenant.role("nightly-backup", allow("s3:*"))
+    views = {
+        "accounts?": "Account id",
+        "keys?": tenant.account.access_key,
+        "users?": "build-server",
+        "groups?": "analysts",
+        "roles?": "nightly-backup",
+        "policies?": "read-reports",
+        "group?name=analysts&": "bob.meier",
+        "role?name=nightly-backup&": "1 hour",
+        "policy?name=read-reports&": "bob.meier",
+        "user?name=ann&": "read-reports",
+    }
+    return {f"access-{view}account={tenant.account.display_name}": text for view, text in views.items()}
+
+
+def test_access_looks_right_when_empty_and_in_its_dialogs(visit, tenant):
+    console = visit(tenant.store, "access", who=tenant.account)
+    for page in ("groups", "roles", "policies", "users"):
+        show(console, f"access-{page}")
+        console.examine(f"access-{page}-empty")
+    console.click("Create user")
+    enter(console, {"Name": "ann", "Bucket": "reports"})
+    console.examine("access-create-user")
+    console.submit("Create user")
+    console.sees("Copy the secret key now")
+    console.examine("access-secret")
+    ann = take_secret(console)
+    console.click("Policies")
+    console.click("Create policy")
+    console.examine("access-create-policy")
+    denied = visit(tenant.store, "access", who=ann)
+    denied.sees("iam:ListAccessKeys")
+    denied.examine("access-denied")
+
+
+def test_access_looks_right_when_full(visit, tenant):
+    console = visit(tenant.store, "access")
+    for view, text in populate(tenant).items():
+        show(console, view)
+        console.sees(text)
+        if view.startswith("access-policy?"):
+            enter(console, {"Name": "ann", "Resource": "reports/2026.pdf"})
+            press(console, "Check")
+        console.examine(view.split("?")[0])
