@@ -64,7 +64,7 @@ impl Perform for ExplainPolicy {
             for (key, value) in &role.row.tags {
                 simulation.add_value(&format!("iam:ResourceTag/{key}"), value.clone())?;
             }
-            let role = AccessedResource::Role { arn, owner: &account.account.id, trust: &role.trust()? };
+            let role = AccessedResource::Role { arn, owner: &account.account.id, trust: &role.effective_trust()? };
             return Ok(explain(&simulation, simulation.decide_on(action, role), None));
         }
         let bucket = bucket_in(&store, action, arn).await?;

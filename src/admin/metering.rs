@@ -28,8 +28,8 @@ pub struct ListUsage {
     pub account: Option<AccountReference>,
     /// The value `next` of the previous page.
     pub after: Option<String>,
-    /// Whether to add up the lines of each day of UTC within a page. A sum has the hour of its last line, and the last
-    /// measured storage.
+    /// Whether to add up the lines of each day of UTC within a page. Lines with and without storage have separate
+    /// sums. A sum has the hour and the storage of its last line.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_day: bool,
 }
@@ -156,7 +156,7 @@ fn add_up_days(lines: impl Iterator<Item = HourlyUsage>) -> Vec<HourlyUsage> {
     let mut sums = BTreeMap::new();
     for mut line in lines {
         let day = line.hour.split('T').next().map(str::to_owned);
-        let place = (day, line.canonical_id.clone(), line.bucket.clone());
+        let place = (day, line.canonical_id.clone(), line.bucket.clone(), line.storage.is_some());
         if let Some(earlier) = sums.remove(&place) {
             line.add(earlier);
         }
@@ -202,7 +202,6 @@ impl HourlyUsage {
         self.throttled += earlier.throttled;
         self.received_bytes += earlier.received_bytes;
         self.sent_bytes += earlier.sent_bytes;
-        self.storage = self.storage.take().or(earlier.storage);
     }
 
     fn of(hour: UnixMillis, line: UsageLine) -> Self {

@@ -20,7 +20,7 @@ use super::exposition::ClusterMetrics;
 use super::health::{Readiness, text};
 use super::pages::Pages;
 use super::router::AdminRouter;
-use super::status::StatusSource;
+use super::status::{StatusSource, SurveyCache};
 use crate::{AdminApi, AdminPort, ProcessParts};
 
 pub struct AdminListener {
@@ -71,8 +71,14 @@ impl AdminListener {
         let Self { readiness, status: source, operations } = self;
         readiness.set_source(context, Arc::clone(&source));
         let cluster_metrics = operations.as_ref().map(|_| ClusterMetrics::new(context.clone(), Arc::clone(&source)));
-        let clock = context.clock.clone();
-        let pages = Pages { clock, readiness, source, cluster_metrics, last_status: Mutex::default() };
+        let pages = Pages {
+            context: context.clone(),
+            readiness,
+            source,
+            cluster_metrics,
+            last_status: Mutex::default(),
+            recent_heal: SurveyCache::default(),
+        };
         let (router, tasks) = (AdminRouter::new(pages, operations), context.tasks.clone());
         let shared = router.clone();
         context.tasks.spawn("admin listener", OnExit::Ignore, async move {

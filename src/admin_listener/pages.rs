@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_runtime::{Clock, Instant};
+use cairn_runtime::{Context, Instant};
 use http::{Response, StatusCode, Uri};
 use serde::Serialize;
 use tokio::sync::Mutex;
@@ -14,7 +14,7 @@ use crate::exposition::ClusterMetrics;
 use crate::health::{HealthCheck, Readiness, text};
 use crate::limits::RECENT_STATUS_MAX;
 use crate::problems::{Problem, problems};
-use crate::status::{ProblemLine, StatusPage, StatusSource};
+use crate::status::{ProblemLine, StatusSource, SurveyCache};
 
 /// Asks for the page that `cairn admin status --json` prints. One page is built at a time, and waiting requests share
 /// the next one.
@@ -26,13 +26,14 @@ pub struct ShowStatus;
 pub struct ShowHealing;
 
 pub(crate) struct Pages {
-    pub(crate) clock: Clock,
+    pub(crate) context: Context,
     pub(crate) readiness: Readiness,
     pub(crate) source: Arc<dyn StatusSource>,
     /// The metrics of the whole cluster, which gateways and `cairn server` show in addition to their own metrics.
     pub(crate) cluster_metrics: Option<ClusterMetrics>,
     /// The last status page and the time when its scan began. The lock is held during a scan.
-    pub(crate) last_status: Mutex<Option<(Instant, StatusPage)>>,
+    pub(crate) last_status: Mutex<Option<(Instant, Response<Bytes>)>>,
+    pub(crate) recent_heal: SurveyCache<Response<Bytes>>,
 }
 
 pub(crate) async fn live(pages: &Pages, _: &Uri) -> Response<Bytes> {
@@ -59,7 +60,7 @@ pub(crate) async fn cluster(pages: &Pages, uri: &Uri) -> Response<Bytes> {
 }
 
 pub(crate) async fn metrics(pages: &Pages, _: &Uri) -> Response<Bytes> {
-    let mut page = cairn_telemetry::metrics::scrape(&pages.clock);
+    let mut page = cairn_telemetry::metrics::scrape(&pages.context.clock);
     if let Some(cluster) = &pages.cluster_metrics {
         cluster.add_to(&mut page).await;
     }
@@ -69,24 +70,33 @@ pub(crate) async fn metrics(pages: &Pages, _: &Uri) -> Response<Bytes> {
 /// Answers with a fresh page: its scan of the cluster starts later than this call. So if several requests arrive during
 /// one scan, they all wait for the next scan and share its page. Open consoles ask with `?recent`, and so share more.
 pub(crate) async fn status(pages: &Pages, uri: &Uri) -> Response<Bytes> {
-    let asked = pages.clock.now();
+    let asked = pages.context.clock.now();
     let age_max = if uri.query() == Some("recent") { RECENT_STATUS_MAX } else { Duration::ZERO };
     let mut last = pages.last_status.lock().await;
     if let Some((began, page)) = &*last
         && *began + age_max > asked
     {
-        return json(page);
+        return page.clone();
     }
     metrics::counter!("cairn_status_pages_total").increment(1);
-    let began = pages.clock.now();
+    let began = pages.context.clock.now();
     let mut page = pages.source.status().await;
     let line = |problem: Problem| ProblemLine { kind: problem.kind.label().to_owned(), text: problem.text };
     page.problems = problems(&page).into_iter().map(line).collect();
-    json(&last.insert((began, page)).1)
+    last.insert((began, json(&page))).1.clone()
 }
 
-pub(crate) async fn heal(pages: &Pages, _: &Uri) -> Response<Bytes> {
-    match pages.source.heal().await {
+pub(crate) async fn heal(pages: &Pages, uri: &Uri) -> Response<Bytes> {
+    let fresh = fresh_heal(Arc::clone(&pages.source));
+    if uri.query() != Some("recent") {
+        return fresh.await;
+    }
+    let recent = pages.recent_heal.get(&pages.context, RECENT_STATUS_MAX, fresh).await;
+    recent.unwrap_or_else(|| text(StatusCode::SERVICE_UNAVAILABLE, "the process stops\n"))
+}
+
+async fn fresh_heal(source: Arc<dyn StatusSource>) -> Response<Bytes> {
+    match source.heal().await {
         Ok(page) => json(&page),
         Err(error) => text(StatusCode::SERVICE_UNAVAILABLE, format!("the metadata does not answer: {error}\n")),
     }

@@ -116,6 +116,9 @@ pub struct DiskLine {
     pub state: String,
     /// The directory where the disk was most recently mounted.
     pub directory: String,
+    /// Disks of one machine with the same value share a device.
+    #[serde(default)]
+    pub device: String,
     /// Size of the device.
     pub capacity_bytes: u64,
     /// Free space of the device; 0 if the disk is full.
@@ -180,6 +183,9 @@ pub struct MemberLine {
     /// health check `ready`.
     #[serde(default)]
     pub is_catching_up: bool,
+    /// Whether the member only receives the log, and does not count for a majority.
+    #[serde(default)]
+    pub is_learner: bool,
     /// Whether the syncs of the member's log have recently taken seconds.
     #[serde(default)]
     pub is_slow: bool,

@@ -55,6 +55,7 @@ impl ServerProcess {
         let (listen, admin) = (free_address()?, free_address()?);
         let disks = format!("{}/disk{{1...{disks}}}", directory.display());
         let mut command = Command::new(binary);
+        command.env("CAIRN_CONSOLE_LISTEN", "off");
         command.args(["server", "--data", &disks, "--listen", &listen, "--admin-listen", &admin]).args(flags);
         if let Some(CertificateFiles { chain, key }) = certificate {
             command.arg("--tls-certificate").arg(chain).arg("--tls-key").arg(key);

@@ -13,6 +13,8 @@ pub struct ConsoleSettings {
     pub listen: ConsoleListen,
     /// Whether people on other machines may sign in without TLS.
     pub is_insecure: bool,
+    /// Whether a read of any path gets 200, as health checks for MinIO's console expect. Only `minio server` sets it.
+    pub answers_every_path: bool,
     pub public_url: Option<PublicUrl>,
 }
 

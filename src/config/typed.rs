@@ -449,6 +449,7 @@ impl<'a> Reader<'a> {
             .one("public-url")
             .and_then(|text| self.faults.ok_or_add("public-url", PublicUrl::parse(text)));
         Some(ConsoleSettings {
+            answers_every_path: false,
             is_insecure: self.required("insecure-console", value::boolean)?,
             listen: listen?,
             public_url,

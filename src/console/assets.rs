@@ -44,7 +44,7 @@ impl Asset {
 
 pub(crate) async fn serve(call: Called) -> Response {
     let path = match call.head.uri.path() {
-        "/" => "web/index.html",
+        "/" | "/login" | "/browser" => "web/index.html",
         "/oidc-callback" => "web/oidc-callback.html",
         path => path.trim_start_matches('/'),
     };
@@ -53,7 +53,7 @@ pub(crate) async fn serve(call: Called) -> Response {
     };
     let headers = [
         (CONTENT_TYPE, content_type),
-        (CONTENT_SECURITY_POLICY, PAGE_POLICY),
+        (CONTENT_SECURITY_POLICY, if content_type.starts_with("text/html") { PAGE_POLICY } else { "sandbox" }),
         // The browser asks at each load, so an upgrade reaches it at once.
         (CACHE_CONTROL, "no-cache"),
         (ETAG, &asset.etag),

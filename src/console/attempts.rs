@@ -80,7 +80,7 @@ mod tests {
             for number in 0..20 {
                 if let Err(wait) = attempts.begin(host(number), now) {
                     waits.push(wait.as_secs());
-                    now = now + wait;
+                    now += wait;
                     attempts.forgive(attempts.begin(host(0), now).unwrap());
                 }
             }

@@ -43,9 +43,11 @@ const STORED_HEADERS: &[&str] =
 pub(crate) enum Intent {
     Show,
     Save,
+    /// Like `Show`, and the browser undoes a stored `Content-Encoding`, as for a link to the S3 port.
+    Share,
 }
 
-/// Adds the headers that every answer of the port has. Only the page's own files bring another policy.
+/// Adds the headers that every answer of the port has. Only the page itself brings another policy.
 pub(crate) fn add_guards(headers: &mut HeaderMap) {
     headers.entry(CONTENT_SECURITY_POLICY).or_insert_with(|| HeaderValue::from_static("sandbox"));
     headers.entry(CACHE_CONTROL).or_insert_with(|| HeaderValue::from_static("no-store"));
@@ -59,7 +61,9 @@ pub(crate) fn disarm(response: Response<ResponseBody>, name: &str, intent: Inten
     let sent = std::mem::take(&mut head.headers);
     for (header, value) in &sent {
         let text = header.as_str();
-        if STORED_HEADERS.contains(&text) {
+        if intent == Intent::Share && text == "content-encoding" {
+            head.headers.append(header, value.clone());
+        } else if STORED_HEADERS.contains(&text) {
             let renamed = HeaderName::try_from(format!("x-cairn-stored-{text}")).expect("the list has valid names");
             head.headers.append(renamed, value.clone());
         } else if PASSED_HEADERS.contains(&text) || text.starts_with("x-amz-") || text.starts_with("x-cairn-") {
@@ -69,7 +73,7 @@ pub(crate) fn disarm(response: Response<ResponseBody>, name: &str, intent: Inten
     let essence = sent.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next()).unwrap_or_default();
     let shown = SHOWN_TYPES.iter().find(|listed| listed.eq_ignore_ascii_case(essence.trim()));
     let (content_type, place) = match (shown, intent) {
-        (Some(listed), Intent::Show) => (*listed, "inline"),
+        (Some(listed), Intent::Show | Intent::Share) => (*listed, "inline"),
         _ => ("application/octet-stream", "attachment"),
     };
     let disposition = format!("{place}; filename*=UTF-8''{}", uri_encode(name.as_bytes()));

@@ -32,7 +32,7 @@ const ABOUT_THE_VISITOR: &[&str] = &["user-agent", "referer", "traceparent"];
 pub(crate) const OF_A_READ: &[&str] = &["range", "if-"];
 /// Those that the page may send. `Origin` is in no list, so no bucket's CORS rule opens this port.
 const OF_THE_PAGE: &[&str] =
-    &["range", "if-", "content-", "transfer-encoding", "cache-control", "expires", "x-amz-", "x-cairn-usage"];
+    &["range", "if-", "content-", "transfer-encoding", "cache-control", "expires", "x-amz-", "cairn-usage"];
 
 pub(crate) async fn to_s3(call: Called) -> Answer {
     let (session, target) = (Session::by_proof(&call).await?, Target::parse(call.query())?);
@@ -62,7 +62,9 @@ pub(crate) async fn to_admin(call: Called) -> Answer {
 /// Serves a route of the admin port unchanged. The caller brings its own signature.
 pub(crate) async fn from_loopback(call: Called) -> Answer {
     if !call.visit.is_local {
-        return Err(Failure::denied("This port serves this route only to loopback. Use the port of admin-listen."));
+        return call.not_served(Failure::denied(
+            "This port serves this route only to loopback. Use the port of admin-listen.",
+        ));
     }
     let request = Request::from_parts(call.head.clone(), call.visit.read_body(REQUEST_BYTES_MAX).await?);
     let mut response = call.shared.admin.clone().answer(request).await;

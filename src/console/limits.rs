@@ -21,8 +21,8 @@ pub(crate) const ADDRESSES_MAX: usize = 10_000;
 /// about 40 MiB for one download.
 pub(crate) const ZIP_ENTRIES_MAX: usize = 100_000;
 pub(crate) const ZIP_NAME_BYTES_MAX: usize = 8 << 20;
-/// ZIP downloads of one gateway at a time.
-pub(crate) const ZIPS_MAX: usize = 4;
+/// ZIP downloads of one gateway at a time. One account gets half, so that it cannot keep the others waiting.
+pub(crate) const ZIPS_MAX: usize = 6;
 /// A request of a ZIP download is repeated for this long after a 503, which a rate limit or an election causes.
 pub(crate) const ZIP_RETRY_MAX: Duration = Duration::from_secs(30);
 pub(crate) const ZIP_RETRY_PAUSE: Duration = Duration::from_millis(500);

@@ -9,8 +9,8 @@ use cairn_model::identity::{Token, policy_allowing};
 use cairn_model::unfinished_upgrade;
 use cairn_s3::auth::sign::UnsignedRequest;
 use cairn_s3::auth::{uri_encode, uri_encode_path};
-use http::header::HOST;
-use http::{HeaderMap, Method, StatusCode};
+use http::header::{HOST, RANGE};
+use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -44,13 +44,17 @@ impl Asked {
 
 pub(crate) async fn to_object(call: Called) -> Answer {
     let (session, asked) = (Session::by_proof(&call).await?, json::read::<Asked>(&call).await?);
-    let url = format!("api/object?{}{}", form_of(&asked.pairs()), if asked.save { "&save" } else { "" });
+    // A page reuses the picture of a known URL despite `no-store`, so each link gets its own.
+    let mut pairs = asked.pairs();
+    pairs.push(("link", call.visit.request_id()));
+    let url = format!("api/object?{}{}", form_of(&pairs), if asked.save { "&save" } else { "" });
     Ok(answer(&json!({"url": session.with_ticket(&url)})))
 }
 
 pub(crate) async fn open_object(call: Called) -> Answer {
     let (session, query) = Session::by_ticket(&call).await?;
     let mut target = Target::parse(query)?;
+    target.take("link");
     let intent = target.take("save").map_or(Intent::Show, |_| Intent::Save);
     let read = request(&call, &call.head.method, &target.uri(), OF_A_READ)?;
     let response = call.visit.call(sign(&call, &session.signer(&call, "s3"), read)?).await;
@@ -75,6 +79,7 @@ pub(crate) async fn share(call: Called) -> Answer {
         ..session.token().clone()
     };
     let link = Session::issue(&call, &session.identity, token, asked.seconds).await?;
+    try_link(&call, &link, &target).await?;
     let url = presign(&call, &link, &target, asked.seconds)?;
     let (caller, expires) = (session.identity.principal().arn(), link.token().expires.to_string());
     tracing::info!(caller, bucket = asked.bucket, key = asked.key, expires, "share link made");
@@ -100,37 +105,65 @@ async fn head_object(call: &Call, session: &Session, target: &Target) -> Result<
     Ok(require_success(call.visit.call(head).await).await?.into_parts().0.headers)
 }
 
-/// Returns a whole URL of the S3 port, or else one that is relative to the console.
-fn presign(call: &Call, link: &Session, target: &Target, seconds: u64) -> Result<String, Failure> {
-    let public = public_address(call, target);
-    let (host, path) =
-        public.clone().map_or_else(|| (INNER_HOST.to_owned(), target.path()), |(url, path)| (url.host, path));
-    let headers = HeaderMap::from_iter([(HOST, host.try_into().expect("public-url and the bucket were checked"))]);
-    let parameters = target.query();
-    let request = UnsignedRequest { method: &Method::GET, path: &path, query: parameters.as_deref() };
-    let query = link.signer(call, "s3").presign(request, &headers, seconds, call.model().context().clock.wall())?;
-    Ok(match public {
-        Some((PublicUrl { scheme, host }, _)) => format!("{scheme}://{host}{path}?{query}"),
-        None => {
-            // The name in the path is only for people, and for programs that name a download after the path.
-            let plain = |sign: char| if sign.is_ascii_alphanumeric() || ".-".contains(sign) { sign } else { '_' };
-            let name: String = target.file_name().chars().map(plain).take(100).collect();
-            format!("share/{name}?{}&{query}", form_of(&[("bucket", &target.bucket), ("key", &target.key)]))
-        }
-    })
+/// Reads one byte through the link. A HEAD would not show that the object is archived, or that its key is forbidden.
+async fn try_link(call: &Call, link: &Session, target: &Target) -> Result<(), Failure> {
+    let query = signed_query(call, link, &Address::inner(target), target, SHARE_SECONDS_MAX)?;
+    let mut read = request(call, &Method::GET, &format!("{}?{query}", target.path()), &[])?;
+    read.headers_mut().insert(RANGE, HeaderValue::from_static("bytes=0-0"));
+    match require_success(call.visit.call(read).await).await {
+        // An empty object has no first byte.
+        Err(failure) if failure.status != StatusCode::RANGE_NOT_SATISFIABLE => Err(failure),
+        _ => Ok(()),
+    }
 }
 
-/// Returns the host and the path of an object below `public-url`. `None` if a browser cannot reach the object there.
-fn public_address(call: &Call, target: &Target) -> Option<(PublicUrl, String)> {
-    let (settings, Target { bucket, key, .. }) = (&call.shared.settings, target);
-    let is_dots = |part: &str| part == "." || part == "..";
-    let url = settings.console.public_url.clone().filter(|_| !is_dots(key))?;
-    // A browser would shorten `a/../b`, but leaves `a%2F..%2Fb` alone.
-    let key = if key.split('/').any(is_dots) { uri_encode(key.as_bytes()) } else { uri_encode_path(key.as_bytes()) };
-    if settings.path_style {
-        return Some((url, format!("/{}/{key}", uri_encode(bucket.as_bytes()))));
+/// Returns a whole URL of the S3 port, or else one that is relative to the console.
+fn presign(call: &Call, link: &Session, target: &Target, seconds: u64) -> Result<String, Failure> {
+    if let Some(url) = &call.shared.settings.console.public_url
+        && let Some(address) = Address::below(url, call, target)
+    {
+        let query = signed_query(call, link, &address, target, seconds)?;
+        return Ok(format!("{}://{}{}?{query}", url.scheme, address.host, address.path));
     }
-    (!bucket.contains(':')).then(|| (PublicUrl { host: format!("{bucket}.{}", url.host), ..url }, format!("/{key}")))
+    // The name in the path is only for people, and for programs that name a download after the path.
+    let plain = |sign: char| if sign.is_ascii_alphanumeric() || ".-".contains(sign) { sign } else { '_' };
+    let name: String = target.file_name().chars().map(plain).take(100).collect();
+    let query = signed_query(call, link, &Address::inner(target), target, seconds)?;
+    Ok(format!("share/{name}?{}&{query}", form_of(&[("bucket", &target.bucket), ("key", &target.key)])))
+}
+
+fn signed_query(call: &Call, link: &Session, at: &Address, target: &Target, seconds: u64) -> Result<String, Failure> {
+    let headers = HeaderMap::from_iter([(HOST, at.host.parse().expect("public-url and the bucket were checked"))]);
+    let parameters = target.query();
+    let request = UnsignedRequest { method: &Method::GET, path: &at.path, query: parameters.as_deref() };
+    Ok(link.signer(call, "s3").presign(request, &headers, seconds, call.model().context().clock.wall())?)
+}
+
+/// The place of an object, as a signature covers it.
+struct Address {
+    host: String,
+    path: String,
+}
+
+impl Address {
+    fn inner(target: &Target) -> Self {
+        Self { host: INNER_HOST.to_owned(), path: target.path() }
+    }
+
+    /// Returns `None` if a browser cannot reach the object below `url`.
+    fn below(url: &PublicUrl, call: &Call, Target { bucket, key, .. }: &Target) -> Option<Self> {
+        let is_dots = |part: &str| part == "." || part == "..";
+        // A browser would shorten `a/../b`, but leaves `a%2F..%2Fb` alone.
+        let key =
+            if key.split('/').any(is_dots) { uri_encode(key.as_bytes()) } else { uri_encode_path(key.as_bytes()) };
+        if is_dots(&key) {
+            None
+        } else if call.shared.settings.path_style {
+            Some(Self { host: url.host.clone(), path: format!("/{}/{key}", uri_encode(bucket.as_bytes())) })
+        } else {
+            (!bucket.contains(':')).then(|| Self { host: format!("{bucket}.{}", url.host), path: format!("/{key}") })
+        }
+    }
 }
 
 /// Serves a share link. Its reader may know nothing of S3, so an error is a sentence.
@@ -147,5 +180,5 @@ async fn read_shared(call: &Call) -> Answer {
         return Err(Failure::invalid("The link is incomplete."));
     }
     let response = call.visit.call(request(call, &Method::GET, &target.uri(), OF_A_READ)?).await;
-    Ok(disarm(require_success(response).await?, target.file_name(), Intent::Show))
+    Ok(disarm(require_success(response).await?, target.file_name(), Intent::Share))
 }

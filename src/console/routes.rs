@@ -17,12 +17,10 @@ use cairn_s3::S3Error;
 use futures::future::BoxFuture;
 use http::request::Parts;
 use http::{Request, Response, StatusCode};
-use tokio::sync::Semaphore;
 use tower::ServiceExt as _;
 
 use crate::attempts::Attempts;
-use crate::json::Failure;
-use crate::limits::ZIPS_MAX;
+use crate::json::{Answer, Failure};
 use crate::{assets, content, forward, links, session, sign_in, zip};
 
 fn router() -> Router {
@@ -33,7 +31,7 @@ fn router() -> Router {
         .route("/share/{name}", get(links::open_shared))
         .route("/api/sign-in", get(sign_in::list_methods).post(sign_in::sign_in))
         .route("/api/sign-in/oidc", post(sign_in::begin_oidc))
-        // These need the cookie and the proof.
+        // These need the cookie and the proof, except for signing out.
         .route("/api/session", get(session::show).delete(session::sign_out))
         .route("/api/s3", any(forward::to_s3))
         .route("/api/iam", post(forward::to_iam))
@@ -44,12 +42,19 @@ fn router() -> Router {
         // These need the cookie and the ticket of a link.
         .route("/api/object", get(links::open_object))
         .route("/api/zip", get(zip::download))
+        // Bookmarks that were made for MinIO's console.
+        .route("/login", get(assets::serve))
+        .route("/browser", get(assets::serve))
         // Format 0 had the admin port here.
         .route("/health/{*check}", any(forward::from_loopback))
         .route("/metrics", any(forward::from_loopback))
         .route("/admin/{*operation}", any(forward::from_loopback))
-        .fallback(async || {
-            Failure::new(StatusCode::NOT_FOUND, "NotFound", "This is the console's port, not that of S3.")
+        .fallback(async |call: Called| {
+            call.not_served(Failure::new(
+                StatusCode::NOT_FOUND,
+                "NotFound",
+                "This is the console's port, not that of S3.",
+            ))
         })
 }
 
@@ -65,7 +70,7 @@ pub(crate) struct Shared {
     pub(crate) admin: AdminRouter,
     pub(crate) settings: S3Settings,
     pub(crate) attempts: Attempts,
-    pub(crate) zips: Arc<Semaphore>,
+    pub(crate) zips: zip::OpenFolders,
 }
 
 /// A request, with everything that its handler needs.
@@ -82,6 +87,13 @@ impl Call {
         self.shared.gateway.model()
     }
 
+    /// Answers a request for a path that the port lacks.
+    pub(crate) fn not_served(&self, failure: Failure) -> Answer {
+        // An S3 client at the wrong port must not take its upload for stored.
+        let is_probe = self.shared.settings.console.answers_every_path && self.head.method.is_safe();
+        if is_probe { Ok("Cairn is running. Its console is at /\n".into_response()) } else { Err(failure) }
+    }
+
     pub(crate) fn query(&self) -> &str {
         self.head.uri.query().unwrap_or_default()
     }
@@ -93,7 +105,7 @@ impl Call {
 
 impl Console {
     pub fn new(gateway: Gateway, admin: AdminRouter, settings: S3Settings) -> Self {
-        let (attempts, zips) = (Attempts::default(), Arc::new(Semaphore::new(ZIPS_MAX)));
+        let (attempts, zips) = (Attempts::default(), zip::OpenFolders::default());
         Self { router: router(), shared: Arc::new(Shared { gateway, admin, settings, attempts, zips }) }
     }
 }
@@ -117,7 +129,7 @@ impl ConsolePort for Console {
 
 impl PortGuest for Console {
     fn wants(&self, target: &[u8]) -> bool {
-        let starts = ["/?", "/oidc-callback", "/web/", "/share/", "/api/"];
+        let starts = ["/?", "/login", "/browser", "/oidc-callback", "/web/", "/share/", "/api/"];
         target == b"/" || starts.iter().any(|start| target.starts_with(start.as_bytes()))
     }
 

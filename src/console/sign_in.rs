@@ -3,7 +3,7 @@
 use cairn_iam::store::Transaction;
 use cairn_iam::{CodeFlow, ConsoleClient, form_of};
 use cairn_model::identity::documents::DIRECTORY_KIND;
-use cairn_model::identity::{Source, Token};
+use cairn_model::identity::{FirstCaller, Source, Token};
 use cairn_s3::auth::SecretKey;
 use http::StatusCode;
 use serde::Deserialize;
@@ -87,7 +87,8 @@ async fn as_attempt<T>(call: &Call, step: impl Future<Output = Result<T, Failure
     })?;
     let outcome = step.await;
     match &outcome {
-        Err(Failure { status, message, .. }) if status.is_client_error() => {
+        // STS gives the outage of a provider or directory the status 400.
+        Err(Failure { status, code, message }) if status.is_client_error() && code != "IDPCommunicationError" => {
             let request_id = call.visit.request_id();
             tracing::info!(%client, request_id, error = message.as_str(), "sign-in to the console refused");
         }
@@ -149,8 +150,12 @@ async fn assume(call: &Call, own: &Session, role: String) -> Result<Session, Fai
     let arn = if role.starts_with("arn:aws:") { role } else { format!("arn:aws:iam::{account}:role/{role}") };
     let caller = principal.arn().unwrap_or_default();
     let name = caller.rsplit(['/', ':']).next().unwrap_or_default();
-    let form = [("Action", "AssumeRole"), ("RoleArn", &arn), ("RoleSessionName", &cairn_iam::session_name_of(name))];
-    ask_sts(call, Some(own), &form).await
+    let form =
+        [("Action", "AssumeRole"), ("RoleArn", &arn), ("RoleSessionName", &cairn_iam::session_name_of(None, name))];
+    let assumed = ask_sts(call, Some(own), &form).await?;
+    let Token { account, source, .. } = own.token().clone();
+    let token = Token { assumed_by: Some(FirstCaller { account, source }), ..assumed.token().clone() };
+    Session::issue(call, &own.identity, token, SIGN_IN_LIFETIME.as_secs()).await
 }
 
 async fn ask_sts(call: &Call, caller: Option<&Session>, form: &[(&str, &str)]) -> Result<Session, Failure> {

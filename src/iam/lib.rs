@@ -5,7 +5,8 @@
 //!
 //! # Invariants
 //! A change is one command of the root shard, so no race leaves a name dangling. STS writes nothing. No call makes an
-//! administrator, unless an administrator sends it. No error or log line quotes a secret, password or token (X5).
+//! administrator, unless an administrator sends it or has marked its role for the caller.
+//! No error or log line quotes a secret, password or token (X5).
 //!
 //! # Cancel safety
 //! A command that was sent to the root shard takes effect even if the client disconnects.

@@ -20,6 +20,7 @@ impl ConsoleListener {
     pub(super) async fn bind(context: &Context, common: &Common, s3: &S3Settings) -> Result<Option<Self>> {
         let Some(address) = s3.console.listen.address() else { return Ok(None) };
         if overlap(address, common.admin_listen) {
+            tracing::info!("the console shares the address and the TLS of admin-listen");
             return Ok(Some(Self { own: None, url: url_of(common.admin_listen, &common.admin_certificates) }));
         }
         let listener = match context.net.listen(address).await {

@@ -47,8 +47,12 @@ const START_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Starts all components. If the directories are empty, creates the cluster first.
 #[boxed]
-pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop> {
+pub async fn start_server(process: Process, mut config: ServerConfig) -> Result<Stop> {
     let context = process.context.clone();
+    let root = credentials::configured_even_if_weak(&config.root);
+    if let Ok(Some(pair)) = &root {
+        weak_secrets::close_public_console(pair, &mut config);
+    }
     // Check the ports and the directories before anything is written to a directory.
     let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
     let mut data = examine(&config.data).await?;
@@ -56,7 +60,6 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
     if is_first {
         marker::check_may_create(&config)?;
     }
-    let root = credentials::configured_even_if_weak(&config.root);
 
     let (members, cluster, key_source) = if is_first {
         first_start(&process, &config, root?).await?

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use anyhow::{Context as _, Result, bail};
-use cairn_config::ServerConfig;
+use cairn_config::{ConsoleListen, ServerConfig};
 use cairn_directories::credentials::RootPair;
 
 /// Fails if the secret is easy to guess and the server listens on a public address. If all addresses are private, logs
@@ -29,6 +29,19 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
          published port or a proxy, can read and delete all data. Use this secret only for tests"
     );
     Ok(())
+}
+
+/// Turns the console off if the secret is easy to guess and only the console would be public. Release 0.1.0 started with
+/// such a command line of MinIO, so the server must still start.
+pub(super) fn close_public_console(pair: &RootPair, config: &mut ServerConfig) {
+    let is_public = |ip: IpAddr| !addresses_behind(ip.to_canonical()).is_ok_and(|all| all.into_iter().all(is_private));
+    if pair.weakness().is_some()
+        && config.s3.console.listen.address().is_some_and(|console| is_public(console.ip()))
+        && !is_public(config.s3.listen.ip())
+    {
+        tracing::warn!("there is no console, because its address is public and the root secret is easy to guess");
+        config.s3.console.listen = ConsoleListen::Off;
+    }
 }
 
 /// Returns the addresses at which a listener is reached. `0.0.0.0` stands for all IPv4 addresses, and `::` for all IPv4

@@ -149,7 +149,7 @@ def test_the_server_warns_about_several_directories_on_one_device(own_server):
 def server_command(data, port, admin_port, *more):
     """Returns the command line of `cairn server`. `data` is a directory pattern such as `disk{1...6}`."""
     listen = ["--listen", f"127.0.0.1:{port}", "--admin-listen", f"127.0.0.1:{admin_port}"]
-    return [cairn_binary(), "server", "--data", data, *listen, *more]
+    return [cairn_binary(), "server", "--data", data, *listen, "--console-listen", "127.0.0.1:0", *more]
 
 
 @pytest.fixture

@@ -129,6 +129,7 @@ mod tests {
 
     fn disk(disk: u64, state: &str) -> DiskLine {
         DiskLine {
+            device: String::new(),
             disk,
             node: 4,
             state: state.to_owned(),
@@ -149,6 +150,8 @@ mod tests {
         let member = |(node, lag_entries)| MemberLine { node, lag_entries, ..MemberLine::default() };
         let members = members.map(member);
         let page = StatusPage {
+            disks_may_fail: None,
+            problems: Vec::new(),
             unfinished_restore: None,
             pools: Vec::new(),
             cluster: Some("c1".to_owned()),

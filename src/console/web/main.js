@@ -64,7 +64,8 @@ function showFrame() {
   byId("page").after(uploadPanel());
   if (mark) byId("sections").after(healthMark());
   const name = arn.includes("/") ? arn.slice(arn.lastIndexOf("/") + 1) : account_name;
-  const standing = mark ? { admin: "Administrator", viewer: "Viewer" }[mark] : `Account ${account_name}`;
+  const account = arn.includes("/") ? `Account ${account_name}` : "Owner of the account";
+  const standing = mark ? { admin: "Administrator", viewer: "Viewer" }[mark] : account;
   fill(
     byId("visitor"),
     h("p", { title: arn }, h("strong", {}, name), h("span", { class: "hint" }, standing)),

@@ -1,15 +1,15 @@
 //! Lists and reads the objects of a folder.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use cairn_http_server::http1::ResponseBody;
 use cairn_s3::address::percent_decode;
 use cairn_s3::auth::sign::Signer;
 use cairn_s3::header::parse_iso_date;
-use cairn_types::UnixMillis;
+use cairn_types::{CanonicalId, UnixMillis};
 use http::{Method, Response, StatusCode};
+use parking_lot::Mutex;
 use serde::Deserialize;
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::names::escape;
 use crate::forward::{read_xml, request, require_success, sign};
@@ -19,12 +19,32 @@ use crate::routes::Call;
 use crate::session::Session;
 use crate::target::Target;
 
+/// The account of each open folder.
+#[derive(Default)]
+pub(crate) struct OpenFolders(Mutex<Vec<Weak<CanonicalId>>>);
+
+impl OpenFolders {
+    /// Takes a place until the returned value is dropped.
+    fn enter(&self, account: &CanonicalId) -> Result<Arc<CanonicalId>, Failure> {
+        let mut open = self.0.lock();
+        open.retain(|place| place.strong_count() > 0);
+        let own = open.iter().filter(|place| place.upgrade().as_deref() == Some(account)).count();
+        if open.len() >= ZIPS_MAX || own >= ZIPS_MAX / 2 {
+            let message = "The server is already sending several ZIP files. Try again when one is done.";
+            return Err(Failure::new(StatusCode::TOO_MANY_REQUESTS, "TooManyDownloads", message));
+        }
+        let place = Arc::new(account.clone());
+        open.push(Arc::downgrade(&place));
+        Ok(place)
+    }
+}
+
 pub(super) struct Folder {
     call: Arc<Call>,
     signer: Signer,
     /// The key is the prefix.
     place: Target,
-    _room: OwnedSemaphorePermit,
+    _room: Arc<CanonicalId>,
 }
 
 pub(super) struct Listed {
@@ -52,10 +72,7 @@ struct Contents {
 
 impl Folder {
     pub(super) fn open(call: Arc<Call>, session: &Session, mut place: Target) -> Result<Self, Failure> {
-        let room = Arc::clone(&call.shared.zips).try_acquire_owned().map_err(|_| {
-            let message = format!("The server is already sending {ZIPS_MAX} ZIP files. Try again when one is done.");
-            Failure::new(StatusCode::TOO_MANY_REQUESTS, "TooManyDownloads", &message)
-        })?;
+        let room = call.shared.zips.enter(&session.token().account)?;
         place.key = place.take("prefix").unwrap_or_default();
         Ok(Self { signer: session.signer(&call, "s3"), call, place, _room: room })
     }

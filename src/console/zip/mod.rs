@@ -17,6 +17,7 @@ use http_body_util::BodyExt as _;
 use serde::Deserialize;
 use serde_json::json;
 
+pub(crate) use self::folder::OpenFolders;
 use self::folder::{Folder, Listed};
 use self::format::ZipWriter;
 use self::names::Names;

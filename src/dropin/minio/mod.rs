@@ -134,6 +134,7 @@ impl Minio {
         }
         let mut config = ServerConfig::from_resolved(&resolved)?;
         Addressing::new(config.s3.domains.iter().cloned(), AddressStyles::Both).context("MINIO_DOMAIN")?;
+        config.s3.console.answers_every_path = true;
         config.s3.certificates.extend(self.certificates()?);
         Ok(config)
     }

@@ -30,7 +30,7 @@ impl Serve for HeadBucket {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let mut usage = Vec::new();
-        if exchange.facts.parts.headers.get("x-cairn-usage").is_some_and(|value| value == "true") {
+        if exchange.facts.parts.headers.get("cairn-usage").is_some_and(|value| value == "true") {
             let found = bucket_usage(exchange.gateway.metadata(), bucket.configuration().id, exchange.deadline).await;
             let found = found.map_err(|error| catalog_failed(&error))?;
             usage.extend([

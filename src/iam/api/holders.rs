@@ -40,6 +40,7 @@ impl Call<'_> {
             }
             other => other?,
         };
+        self.holder_id.get_or_insert_with(|| holder.row.id.clone());
         self.values.resource_tags.clone_from(&holder.row.tags);
         if self.values.boundary.is_none() {
             self.values.boundary = self.boundary_arn(&holder).await?;

@@ -27,7 +27,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use self::tags::Tagged;
 use crate::call::{CallValues, QueryCall};
 use crate::store::HolderKind::{Group, Role, User};
-use crate::store::Transaction;
+use crate::store::{Touched, Transaction};
 use crate::{Parameters, transact};
 
 type Outcome = Result<(), AdminError>;
@@ -41,6 +41,8 @@ struct Call<'a> {
     values: CallValues<'a>,
     /// The first resource on which a right was checked.
     resource: Option<String>,
+    /// The unique id of the first user, group or role on which a right was checked.
+    holder_id: Option<String>,
     xml: XmlWriter,
 }
 
@@ -62,18 +64,23 @@ pub(crate) async fn answer(model: &Model, call: QueryCall<'_>) -> Result<(&'stat
     let (xml, about) = transact!(store, {
         let (xml, about) = attempt(&mut store, call, action).await?;
         store.guard_change(caller, &about).await?;
-        (xml, about)
+        (xml, about.arn)
     });
     tracing::info!(operation = action.as_str(), about, caller = caller.principal().arn(), "IAM operation done");
     Ok((name, xml))
 }
 
-/// Returns the result, and the ARN that the call was about.
-async fn attempt(store: &mut Transaction, call: QueryCall<'_>, action: Action) -> Result<(XmlWriter, String), S3Error> {
+/// Returns the result, and the resource that the call was about.
+async fn attempt(
+    store: &mut Transaction,
+    call: QueryCall<'_>,
+    action: Action,
+) -> Result<(XmlWriter, Touched), S3Error> {
     let (parameters, caller, values) = (call.parameters, call.signer()?, call.values());
-    let mut call = Call { action, parameters, caller, store, values, resource: None, xml: XmlWriter::fragment() };
+    let mut call =
+        Call { action, parameters, caller, store, values, resource: None, holder_id: None, xml: XmlWriter::fragment() };
     call.run().ok_or_else(S3Error::not_implemented_operation)?.await?;
-    Ok((call.xml, call.resource.expect("every action checks a right")))
+    Ok((call.xml, Touched { arn: call.resource.expect("every action checks a right"), id: call.holder_id }))
 }
 
 impl Call<'_> {

@@ -59,8 +59,8 @@ impl<'a> WebToken<'a> {
     }
 
     pub(super) fn session_name(&self) -> String {
-        let name = ["preferred_username", "email", "sub"].into_iter().find_map(|claim| self.claims[claim].as_str());
-        crate::session_name_of(name.unwrap_or_default())
+        let name = ["preferred_username", "email"].into_iter().find_map(|claim| self.claims[claim].as_str());
+        crate::session_name_of(name, self.claims["sub"].as_str().unwrap_or_default())
     }
 
     pub(super) fn is_signed_by(&self, key: &PublicKey) -> bool {

@@ -5,58 +5,61 @@
 
 use cairn_model::admin::AdminError;
 use cairn_model::identity::Identity;
-use cairn_policy::{Issuer, NamedPrincipal, Principal};
+use cairn_policy::{Issuer, NamedPrincipal, Principal, TrustPolicy};
 use cairn_runtime::boxed;
 
 use super::{Holder, HolderKind, Transaction};
 
+/// The resource of a call to IAM.
+pub(crate) struct Touched {
+    pub(crate) arn: String,
+    /// The unique id of a user, group or role. Trust follows a user's id through a rename.
+    pub(crate) id: Option<String>,
+}
+
 impl Holder {
-    fn trusts_user(&self, id: &str) -> Result<bool, AdminError> {
-        let is_user =
-            |named: &NamedPrincipal| matches!(named, NamedPrincipal::User { user_id: Some(own), .. } if own == id);
-        Ok(self.trust()?.named_principals().any(is_user))
+    /// Returns the part of the role's trust policy that counts.
+    pub fn effective_trust(&self) -> Result<TrustPolicy, AdminError> {
+        self.trust().map(|trust| if self.row.role.mark.is_some() { trust.by_name_only() } else { trust })
     }
 
-    fn trusts_by_name(&self, arn: &str) -> Result<bool, AdminError> {
-        Ok(self.trust()?.named_principals().any(|principal| match principal {
-            NamedPrincipal::Session(named) | NamedPrincipal::Federated(named) => named == arn,
-            other => other.user_arn().is_some_and(|named| named == arn),
-        }))
+    fn is_entered_through(&self, touched: &Touched) -> Result<bool, AdminError> {
+        let is_touched = |named: &NamedPrincipal| match named {
+            NamedPrincipal::Federated(arn) => *arn == touched.arn,
+            NamedPrincipal::User { user_id, .. } => user_id.is_some() && *user_id == touched.id,
+            _ => false,
+        };
+        Ok(touched.id.as_ref() == Some(&self.row.id) || self.trust()?.named_principals().any(is_touched))
     }
 }
 
 impl Transaction {
-    /// Fails if `role` is marked, and trusts the caller only as one of many.
+    /// Fails if `role` is marked, and somebody other than an administrator decides who can be the caller.
     pub(crate) fn guard_assuming(&self, role: &Holder, caller: &Principal) -> Result<(), AdminError> {
         let is_own = caller.account().is_some_and(|(account, _)| *account == self.account.id);
-        let arn = match caller {
-            _ if role.row.role.mark.is_none() => return Ok(()),
-            Principal::WebIdentity(provider) => Some(provider.clone()),
-            // A later user of the same name is somebody else.
-            Principal::User { user_id, .. } if is_own && role.trusts_user(user_id)? => caller.arn(),
-            Principal::Session(session) if is_own && matches!(session.issuer, Issuer::Directory) => caller.arn(),
-            _ => None,
-        };
-        match arn {
-            Some(arn) if role.trusts_by_name(&arn)? => Ok(()),
-            _ => Err(AdminError::Denied(
-                "A marked role admits only users and providers of its account that its trust policy names".to_owned(),
-            )),
+        match caller {
+            _ if role.row.role.mark.is_none() => Ok(()),
+            Principal::WebIdentity(_) => Ok(()),
+            Principal::User { .. } if is_own => Ok(()),
+            Principal::Session(session) if is_own && matches!(session.issuer, Issuer::Directory) => Ok(()),
+            _ => Err(AdminError::Denied("A marked role admits only users and providers of its account".to_owned())),
         }
     }
 
-    /// Fails if `arn` is a marked role or a way into one, unless the caller is an administrator or changes itself.
+    /// Fails for a marked role or a way into one, unless the caller is an administrator or changes itself.
     #[boxed]
-    pub(crate) async fn guard_change(&self, caller: &Identity, arn: &str) -> Result<(), AdminError> {
-        if !self.account.row.administrator || caller.administers() || caller.principal().arn().as_deref() == Some(arn) {
+    pub(crate) async fn guard_change(&self, caller: &Identity, touched: &Touched) -> Result<(), AdminError> {
+        let is_caller =
+            matches!(caller.principal(), Principal::User { user_id, .. } if Some(user_id) == touched.id.as_ref());
+        if !self.account.row.administrator || caller.administers() || is_caller {
             return Ok(());
         }
         let mut roles = HolderKind::Role.after("");
         while let Some(role) = roles.next(self).await? {
-            if role.row.role.mark.is_some() && (self.arn_of(&role) == arn || role.trusts_by_name(arn)?) {
+            if role.row.role.mark.is_some() && role.is_entered_through(touched)? {
                 return Err(AdminError::Denied(format!(
-                    "Only an administrator can change {arn}, because it leads to the marked role '{}'",
-                    role.name
+                    "Only an administrator can change {}, because it leads to the marked role '{}'",
+                    touched.arn, role.name
                 )));
             }
         }

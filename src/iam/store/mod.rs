@@ -16,6 +16,7 @@ pub(crate) use attachments::PolicyUse;
 pub use checks::check_authority;
 pub(crate) use checks::{Tags, add_tags, check_description, check_size, has_key};
 pub use holders::{Holder, HolderKind, Holders};
+pub(crate) use marks::Touched;
 pub use policies::{ManagedPolicy, PolicyDetails, PolicyVersion};
 pub use providers::{Provider, provider_name};
 pub use roles::{find_role, find_user_id, is_misspelled_role};

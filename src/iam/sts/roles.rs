@@ -16,10 +16,17 @@ const SESSION_NAME_MAX: usize = 64;
 /// The AWS CLI requires a role, so scripts for MinIO give it one such as `arn:xxx:xxx:xxx:xxxx`.
 const NO_ROLE_PREFIX: &str = "arn:x";
 
-/// Returns a person's name in the letters and the length that the name of a session may have.
-pub fn session_name_of(person: &str) -> String {
+/// Returns the name of a session for a person. Unless that name is the person's `unique` id, it ends with a hash of the
+/// id, so that policies and logs can tell two people with similar names apart.
+pub fn session_name_of(shown: Option<&str>, unique: &str) -> String {
     let allowed = |sign: char| if sign.is_ascii_alphanumeric() || "+=,.@-".contains(sign) { sign } else { '_' };
-    format!("{:_<2}", person.chars().map(allowed).take(SESSION_NAME_MAX).collect::<String>())
+    let mut name: String = shown.unwrap_or(unique).chars().map(allowed).take(SESSION_NAME_MAX).collect();
+    if name != unique || name.len() < 2 {
+        let hash = hex::encode(&ring::digest::digest(&ring::digest::SHA256, unique.as_bytes()).as_ref()[..4]);
+        name.truncate(SESSION_NAME_MAX - 1 - hash.len());
+        name += &format!("-{hash}");
+    }
+    name
 }
 
 impl Sts<'_> {
@@ -129,7 +136,7 @@ impl AskedSession {
     ) -> Result<(), AdminError> {
         values.parameters.push((SESSION_NAME, Some(&self.token.name)));
         (values.tags, values.resource_tags) = (self.token.tags.clone(), self.role.row.tags.clone());
-        let (arn, trust) = (self.store.arn_of(&self.role), self.role.trust()?);
+        let (arn, trust) = (self.store.arn_of(&self.role), self.role.effective_trust()?);
         let role = AccessedResource::Role { arn: &arn, owner: &self.store.account.id, trust: &trust };
         values.require(caller, action, role)?;
         self.store.guard_assuming(&self.role, &caller.principal)?;

@@ -46,6 +46,15 @@ record! {
         12 => pub is_sign_in: bool,
         /// For a share link: the ETag that the object must still have. Otherwise empty.
         13 => pub shared_etag: String,
+        /// The caller who has assumed the role at a sign-in to the console. The token also ends with that caller.
+        14 => pub assumed_by: Option<FirstCaller>,
+    }
+}
+
+record! {
+    pub struct FirstCaller without unknown {
+        1 => pub account: CanonicalId,
+        2 => pub source: Source,
     }
 }
 
@@ -94,6 +103,8 @@ impl RequestContext for Token {
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         let provider = self.provider.split_once('/').map(|(_, name)| name);
         match key.fact() {
+            // A sign-in by key must meet only the conditions that the key meets.
+            Fact::TokenIssueTime if self.is_sign_in && matches!(self.source, Source::Key(_)) => Values::Absent,
             Fact::TokenIssueTime => Values::One(Value::Time(self.issued)),
             Fact::FederatedProvider => Values::of(provider.map(|_| self.provider.as_str())),
             Fact::Claim(wanted)

@@ -131,6 +131,7 @@ pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
                 node: member.row.node.0,
                 state: state.to_owned(),
                 directory: member.row.directory.clone(),
+                device: member.row.device.clone(),
                 capacity_bytes: status.map_or(member.row.capacity, |status| status.capacity_bytes),
                 free_bytes: status.map_or(0, |status| status.free_bytes),
                 used_bytes: status.map_or(0, |status| status.used_bytes),
@@ -211,6 +212,7 @@ fn shard(responses: &Responses, node: NodeId, status: &ShardStatus) -> ShardLine
     let leads = status.leader == Some(node);
     let member = |member: &MemberStatus| MemberLine {
         node: member.node.0,
+        is_learner: !member.is_voter,
         lag_entries: leads.then_some(member.lag),
         failure: responses.failure(member.node, status.shard),
         is_catching_up: responses.is_catching_up(member.node, status.shard),

@@ -40,7 +40,13 @@ fn text_of_format_2(statement: &Json) -> Option<&str> {
         }
     }
     let resources = statement.items_of("Resource").iter().chain(statement.items_of("NotResource"));
-    resources.filter_map(Json::as_text).find(|text| has_new_variable(text)).or_else(|| new_bucket_action(statement))
+    let variable = resources.filter_map(Json::as_text).find(|text| has_new_variable(text));
+    variable.or_else(|| new_bucket_action(statement)).or_else(|| ldap_user(statement))
+}
+
+fn ldap_user(statement: &Json) -> Option<&str> {
+    let principals = statement.items_of("Principal").iter().chain(statement.items_of("NotPrincipal"));
+    principals.flat_map(|kinds| kinds.items_of("AWS")).filter_map(Json::as_text).find(|arn| arn.contains(":ldap-user/"))
 }
 
 /// Finds an action that format 1 would refuse in a bucket's policy. A user's policy may name unknown actions.
@@ -77,6 +83,7 @@ mod tests {
             (r#""NotResource":"arn:aws:s3:::b/${s3:if-match}""#, Some("arn:aws:s3:::b/${s3:if-match}")),
             (r#""Condition":{"DateLessThan":{"aws:CurrentTime":"2030-01-01T00:00Z"}}"#, None),
             (r#""Condition":{"StringEquals":{"aws:Referer":["2030-01-01 00:00Z","s3:if-match"]}}"#, None),
+            (r#""Principal":{"AWS":["*","arn:aws:sts::1:ldap-user/a"]}"#, Some("arn:aws:sts::1:ldap-user/a")),
             (r#""Resource":"arn:aws:s3:::b/${aws:username}""#, None),
         ] {
             let document = format!(r#"{{"Statement":[{{{element}}}]}}"#);

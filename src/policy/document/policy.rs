@@ -240,6 +240,14 @@ impl IdentityPolicy {
 pub struct TrustPolicy(pub(crate) Policy);
 
 impl TrustPolicy {
+    /// Returns the policy without its trust in `*` and in whole accounts. Each `Deny` stays as it is.
+    #[must_use]
+    pub fn by_name_only(mut self) -> Self {
+        let allowing = self.0.statements.iter_mut().filter(|statement| statement.effect == Effect::Allow);
+        allowing.filter_map(|statement| statement.principals.as_mut()).for_each(|principals| principals.drop_crowds());
+        self
+    }
+
     pub fn named_principals(&self) -> impl Iterator<Item = &NamedPrincipal> {
         self.0.named_principals()
     }

@@ -68,6 +68,13 @@ impl Principals {
         &self.named
     }
 
+    /// Removes the entries that cover callers without naming them.
+    pub(super) fn drop_crowds(&mut self) {
+        use NamedPrincipal::{Account, Canonical, Everyone};
+        let was_negated = std::mem::take(&mut self.is_negated);
+        self.named.retain(|named| !was_negated && !matches!(named, Everyone | Account(_) | Canonical(_)));
+    }
+
     /// Sets the unique id of each named user. `id_of` finds it by the user's ARN.
     pub(super) fn set_user_ids(&mut self, id_of: &impl Fn(&str) -> Option<String>) {
         for named in &mut self.named {
@@ -148,6 +155,8 @@ impl NamedPrincipal {
             ("iam", "role") | ("sts", "assumed-role" | "federated-user") if is_name => {
                 Some(Self::Session(text.to_owned()))
             }
+            // Sessions have the name in lower case, so a `Deny` with another spelling would never apply.
+            ("sts", "ldap-user") if is_name && name == name.to_lowercase() => Some(Self::Session(text.to_owned())),
             _ => None,
         }
     }

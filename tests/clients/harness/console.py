@@ -1,15 +1,17 @@
 """Drives the console in Debian's Chromium. A script error or a violation of the page's policy fails the test."""
 
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import product
 from pathlib import Path
-from typing import Any
 
 from playwright.sync_api import Browser, Locator, Page, Route, expect, sync_playwright
 
+from .accounts import Keys
+from .deployment import Deployment
 from .places import CACHE, CHECKOUT
 
 WEB = CHECKOUT / "src" / "console" / "web"
@@ -20,7 +22,7 @@ SIZES = {"wide": {"width": 1360, "height": 850}, "narrow": {"width": 360, "heigh
 AWKWARD_TEXTS = [
     "<img src=x onerror=alert(1)>\"'&amp;",
     "a/../b",
-    "..",
+    "a/..",
     "100% %2F%zz+ #part?x=1&y",
     "line\nbreak\r\x01",
     "photo\u202egnp.exe",
@@ -53,7 +55,7 @@ def chromium() -> Iterator[Browser]:
 class Console:
     """One visitor's browser profile, with one tab. `url` ends with a slash."""
 
-    def __init__(self, browser: Browser, url: str, **options: Any):
+    def __init__(self, browser: Browser, url: str, **options: object) -> None:
         self.url, self.errors = url, []
         self.context = browser.new_context(viewport=SIZES["wide"], timezone_id="UTC", **options)
         self.context.set_default_timeout(WAIT_MILLISECONDS)
@@ -70,7 +72,7 @@ class Console:
         """Opens a view, such as `objects?bucket=photos`."""
         self.page.goto(f"{self.url}#/{view}")
 
-    def sign_in(self, who: Any) -> None:
+    def sign_in(self, who: Keys | Deployment) -> None:
         """Fills in the open sign-in with the `access_key` and `secret_key` of `who`."""
         self.field("Access key").fill(who.access_key)
         self.field("Secret key").fill(who.secret_key)
@@ -104,7 +106,7 @@ class Console:
         self.button(name).click()
         dialog.wait_for_element_state("hidden")
 
-    def sees(self, text: Any) -> None:
+    def sees(self, text: str | re.Pattern) -> None:
         expect(self.front).to_contain_text(text)
 
     def examine(self, name: str) -> None:

@@ -80,6 +80,11 @@ class ProviderHandler(BaseHTTPRequestHandler):
         with suppress(OSError):
             self.wfile.writelines([*padding, body])
 
+    def do_POST(self) -> None:
+        """Answers as the token endpoint, with the `id_token` among the changed fields."""
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.do_GET()
+
     def log_message(self, *_: object) -> None:
         pass
 

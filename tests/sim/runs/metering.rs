@@ -130,6 +130,9 @@ fn closed_hours_leave_the_root_shard_and_are_kept_for_400_days() {
         let mut both = fixture.usage().await;
         let idle = both.pop().unwrap();
         assert_eq!((idle.writes, &idle.storage, &both), (0, &own.storage, &first));
+        let by_day = fixture.cluster.admin(&ListUsage { by_day: true, ..ListUsage::default() }).await.unwrap();
+        assert_eq!((by_day.usage.len(), by_day.next), (1_201, None));
+        assert_eq!(by_day.usage.last(), Some(&HourlyUsage { hour: idle.hour.clone(), ..own.clone() }));
 
         fixture.jump_to_hour(400 * 24).await;
         fixture.jump_to_hour(400 * 24 + 1).await;

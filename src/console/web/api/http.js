@@ -90,6 +90,18 @@ export function asJson(value) {
 }
 
 /**
+ * Returns the answer as XML, or null if it is no XML or quotes a character that XML forbids. The parser must not see
+ * such an answer, because Chromium's report of a parse error violates the page's policy.
+ * @param {XMLHttpRequest} request
+ */
+export function xmlOf(request) {
+  const forbidden = /[^\t\n\r -\ufffd]|&#x0*([0-8bcef]|1[0-9a-f]|fff[ef]);|&#0*([0-8]|1[124-9]|2\d|3[01]);/i;
+  return /^\s*<.*>\s*$/s.test(request.responseText) && !forbidden.test(request.responseText)
+    ? request.responseXML
+    : null;
+}
+
+/**
  * Reads an error of S3, IAM, the admin API or a proxy.
  * @param {XMLHttpRequest} request
  */
@@ -105,9 +117,8 @@ export function errorOf(request) {
   }
   if (type === "application/json" && responseText)
     return new ApiError({ ...JSON.parse(responseText), status, requestId });
-  // A document that quotes a control character does not parse.
   const field = (/** @type {string} */ name) =>
-    request.responseXML?.querySelector(name)?.textContent ?? responseText.match(`<${name}>([^<]*)`)?.[1];
+    xmlOf(request)?.querySelector(name)?.textContent ?? responseText.match(`<${name}>([^<]*)`)?.[1];
   const plain = type.startsWith("text/plain") && responseText.trim();
   const message = plain || field("Message") || `The server has answered ${status} ${statusText}`;
   return new ApiError({ status, code: field("Code") ?? String(status), message, requestId });

@@ -3,7 +3,7 @@
 import { crc32, crc32Text } from "../lib/crc32.js";
 import { encodeQuery } from "../lib/route.js";
 import { serialise } from "../lib/xml.js";
-import { asJson, errorOf } from "./http.js";
+import { asJson, errorOf, xmlOf } from "./http.js";
 import { sendSignedIn } from "./session.js";
 
 /** @typedef {import("../lib/route.js").Query} Query */
@@ -71,6 +71,7 @@ export async function link(kind, asked) {
 
 /** @param {XMLHttpRequest} answer */
 function rootOf(answer) {
-  if (!answer.responseXML) throw new Error("The server's answer has a character that browsers cannot read in XML.");
-  return answer.responseXML.documentElement;
+  const parsed = xmlOf(answer);
+  if (!parsed) throw new Error("The server's answer has a character that browsers cannot read in XML.");
+  return parsed.documentElement;
 }

@@ -19,7 +19,7 @@ import { asJson, isError, send } from "./http.js";
 /** @typedef {{proof: string, session: Session}} SignIn */
 
 /** Holds no secret: the proof is useless without the HttpOnly cookie. */
-const STORED = `cairn-sign-in ${location.pathname}`;
+const STORED = `cairn-sign-in ${new URL(".", location.href).pathname}`;
 
 /** Sends `ended` when the visitor must sign in, and `begun` afterwards. */
 export const signIns = new EventTarget();

@@ -7,7 +7,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use super::super::found::Session;
 use super::super::lookup::{LookupError, SessionSource, Subject};
 use super::super::permissions::compile;
-use super::super::token::{TEMPORARY_PREFIX, TemporaryCredentials, Token};
+use super::super::token::{FirstCaller, TEMPORARY_PREFIX, TemporaryCredentials, Token};
 use super::{Identities, Identity};
 use crate::limits::{IDENTITY_FIRST_WAIT_MAX, SESSIONS_KEPT_MAX};
 
@@ -57,6 +57,10 @@ impl Identities {
         };
         if session.token.expires <= self.0.context.clock.wall() {
             return Err(S3ErrorCode::ExpiredToken.into());
+        }
+        if let Some(FirstCaller { account, source }) = session.token.assumed_by.clone() {
+            let first = Subject::Sessions(Arc::new(SessionSource { account, source, policy_names: Vec::new() }));
+            self.find_subject(&first).await?.check_usable(None, self.0.context.clock.wall())?;
         }
         let source = self.find_subject(&subject).await?;
         if let Some(known) = known.filter(|known| Arc::ptr_eq(&known.source, &source)) {
