@@ -19,7 +19,7 @@ from harness.steady_load import COUNTS_PREFIX
 from harness.waiting import DEADLINE_SECONDS, wait_until
 
 LONG = {"timeout": DEADLINE_SECONDS * 1_000}
-SAFE = "All data is safe; any 2 disks may fail"
+SAFE = "All data is safe; any 2 disks may fail, but only 1 of the 3 that hold metadata"
 SHARED = "All data is intact, but 6 disks share 1 device"
 UNKNOWN = "The state of the data is unknown"
 STATUS, HEAL = re.compile(r"/api/admin/status"), re.compile(r"/api/admin/heal")
@@ -122,7 +122,7 @@ def test_a_pulled_disk_looks_dead_and_its_replacement_heals_as_heal_status_says(
     expect(verdict(console)).to_have_text("A disk is missing or cannot be read", timeout=10_000)
     print(f"{COUNTS_PREFIX}the console showed a pulled disk after {time.monotonic() - pulled:.1f} s")
     expect(mark(console)).to_have_text("Disk missing")
-    expect(tile(console, 5)).to_contain_text("Use unknown")
+    expect(tile(console, 5)).to_contain_text("Space unknown")
     wait_until(lambda: printed_count(server) == "40", "the healer has counted")
     expect(shown_count(console)).to_have_text("40")
     expect(console.card("Health")).to_contain_text("CairnRedundancyNotRestored", **LONG)
@@ -273,7 +273,9 @@ def test_replication_looks_late_while_it_is_paused(visit, own_server):
 
 def test_data_is_called_safe_only_if_every_figure_says_so(staged):
     fragile = "All data is intact, but no metadata member may fail"
+    separate = [node | {"address": "127.0.0.1:7000"} for node in staged.status["nodes"]]
     for changes, expected in [
+        ({"nodes": separate}, "All data is safe; any 2 disks may fail"),
         ({"disks_may_fail": None}, UNKNOWN),
         ({"shards": staged.shards_with({})}, fragile),
         ({"heal": {"unreadable": None, "can_lose": None}}, UNKNOWN),

@@ -37,6 +37,7 @@ export function stuckCard({ stuck }) {
     { title: "Version", cell: ({ version }) => version ?? "unknown" },
     { title: "Reason", cell: ({ reason }) => reason },
   ]);
+  list.classList.add("wide-first");
   return stuck.length > 0 && card({ title: "Cannot be rebuilt", text }, list);
 }
 

@@ -2,7 +2,7 @@
 
 import { session } from "../../api/session.js";
 import { h } from "../../lib/dom.js";
-import { count, duration, size, UNKNOWN } from "../../lib/format.js";
+import { count, duration, size } from "../../lib/format.js";
 import { button } from "../../ui/button.js";
 import { showDialog } from "../../ui/dialog.js";
 import { icon } from "../../ui/icon.js";
@@ -90,7 +90,7 @@ function diskTile(disk, refresh) {
     h("button", { type: "button", "aria-haspopup": "dialog", onclick: open }, `Disk ${disk.disk}`),
     h("span", { class: "disk-state" }, tone && icon(tone), state),
     isKnown && h("progress", { max: 100, value: percent, "aria-hidden": "true" }),
-    h("p", { class: "hint" }, isKnown ? `${percent} % of ${size(disk.capacity_bytes)}` : `Use ${UNKNOWN}`),
+    h("p", { class: "hint" }, isKnown ? `${percent} % of ${size(disk.capacity_bytes)}` : "Space unknown"),
   );
 }
 

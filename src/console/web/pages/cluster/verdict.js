@@ -28,7 +28,14 @@ export function verdictOf({ status, heal }) {
   const shared = sharedDevices(status);
   if (shared.length > 0)
     return intactBut(`${shared.flat().length} disks share ${count(shared.length, "device")}`, "Shared device");
-  return { tone: "good", title: `All data is safe; any ${count(spare, "disk")} may fail`, short: "Data is safe" };
+  const [holders, spareHolders] = [membersOnDisks(status), membersMayFail(status)];
+  const bound =
+    holders && spareHolders < spare ? `, but only ${spareHolders} of the ${holders} that hold metadata` : "";
+  return {
+    tone: "good",
+    title: `All data is safe; any ${count(spare, "disk")} may fail${bound}`,
+    short: "Data is safe",
+  };
 }
 
 /**
@@ -58,7 +65,7 @@ export function tolerances(figures) {
 function ofObjects({ status, heal }) {
   if (heal?.unreadable) return "Objects are stored as blobs. Bring the missing disks back before you replace any.";
   if (heal?.can_lose?.[0]) return "One more failed disk can make objects unreadable.";
-  if (endangeredBlobs(heal)) return "The healer knows of no unreadable object.";
+  if (endangeredBlobs(heal)) return "At the last count, all objects were readable.";
   if (status.disks_may_fail === null) return "The number of disks that may fail is unknown.";
   if (status.disks_may_fail === 0) return "A failed disk can lose objects.";
   return `Objects survive the loss of ${count(status.disks_may_fail, status.disks.some(isAway) ? "more disk" : "disk")}.`;
@@ -69,10 +76,16 @@ function ofMetadata(status) {
   const spare = membersMayFail(status);
   if (spare < 0) return "A shard of the metadata lacks a working majority.";
   if (spare === 0) return "The metadata stops if one of its working members fails.";
-  // Only the members inside `cairn server` have no address.
-  const isOnDisks = status.nodes.some(({ role, address }) => role === "metadata" && !address);
-  const lost = isOnDisks ? `${spare} of the disks that hold it` : count(spare, "member");
+  const lost = membersOnDisks(status) ? `${spare} of the disks that hold it` : count(spare, "member");
   return `The metadata works without ${lost}; beyond that, requests fail until it is back or recovered.`;
+}
+
+/**
+ * Counts the metadata members inside `cairn server`, which live on its data disks. Only they have no address.
+ * @param {Figures["status"]} status
+ */
+function membersOnDisks({ nodes }) {
+  return nodes.filter(({ role, address }) => role === "metadata" && !address).length;
 }
 
 /** @param {Figures["status"]} status */

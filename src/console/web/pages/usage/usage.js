@@ -163,7 +163,7 @@ function ranking(kind, steps, choice) {
     { title: "Sent", kind: "number", cell: (row) => size(row.sent_bytes) },
     { title: "Received", kind: "number", cell: (row) => size(row.received_bytes) },
   ]);
-  list.classList.add("usage-ranking");
+  list.classList.add("wide-first");
   return card({ title: `By ${kind}` }, list);
 }
 
