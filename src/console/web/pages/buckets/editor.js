@@ -167,22 +167,25 @@ function editText(editor) {
  */
 export async function save(editor, change) {
   const { bucket, setting } = editor;
-  for (let known = editor.stored; ; ) {
+  for (let known = editor.stored, remedy = setting.remedy; ; ) {
     const next = change(known);
     await confirmRisks(setting, known, textOf(next));
     const current = await readDocument(bucket, setting.name);
-    if (JSON.stringify([current.text, current.headers]) === JSON.stringify([known.text, known.headers])) {
-      await write(editor, next, current.headers).catch(async (error) => {
-        if (!setting.remedy) throw error;
-        await setting.remedy(error, bucket, next);
-        await write(editor, next, current.headers);
-      });
-      break;
+    if (JSON.stringify([current.text, current.headers]) !== JSON.stringify([known.text, known.headers])) {
+      await editor.reload();
+      const isReplaced = textOf(change(current)) === textOf(next);
+      await confirmConflict(indented(current.text) || "The document was removed.", isReplaced);
+      known = current;
+      continue;
     }
-    await editor.reload();
-    const isReplaced = textOf(change(current)) === textOf(next);
-    await confirmConflict(indented(current.text) || "The document was removed.", isReplaced);
-    known = current;
+    try {
+      await write(editor, next, current.headers);
+      break;
+    } catch (error) {
+      if (!remedy) throw error;
+      await remedy(error, bucket, next);
+      remedy = undefined;
+    }
   }
   await editor.reload();
   toast(`${setting.title}: saved.`);

@@ -57,7 +57,7 @@ export class Figures {
       this.#waiting.delete(bucket);
       this.#observer.unobserve(cells.access);
       try {
-        const options = { headers: { "x-cairn-usage": "true" }, signal: this.#signal };
+        const options = { headers: { "cairn-usage": "true" }, signal: this.#signal };
         const usage = await s3("HEAD", { bucket }, options).catch(unlessTransient);
         show(cells, await readExposure(bucket, this.#signal), usage);
       } catch {
