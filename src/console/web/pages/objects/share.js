@@ -1,0 +1,51 @@
+// The dialog that makes a link for other people.
+
+import { link } from "../../api/services.js";
+import { fill, h } from "../../lib/dom.js";
+import { time } from "../../lib/format.js";
+import { copyButton } from "../../ui/button.js";
+import { showDialog } from "../../ui/dialog.js";
+import { form, input, select } from "../../ui/form.js";
+import { notice } from "../../ui/notice.js";
+import { nameOf } from "./keys.js";
+import { linked } from "./stored.js";
+
+const LIVES = {
+  600: "10 minutes",
+  3600: "1 hour",
+  43200: "12 hours",
+  86400: "1 day",
+  259200: "3 days",
+  604800: "7 days",
+};
+const LOOPBACK = /^((.*\.)?localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
+
+/** @param {import("./stored.js").Place} place */
+export function share(place) {
+  const action = async (/** @type {import("../../ui/form.js").Values} */ { seconds }) => {
+    const made = await link("share", { ...linked(place), seconds: Number(seconds) });
+    fill(step, outcome(made)).querySelector("input")?.focus();
+  };
+  const life = select("Valid for", { name: "seconds", value: "86400" }, Object.entries(LIVES));
+  const step = h("div", { class: "stack" }, form({ submit: "Create link", action }, life));
+  const terms =
+    "Anyone with the link can read this version, even after you sign out. In a bucket with versions, the link outlasts " +
+    "an ordinary delete. It ends early if the version is deleted for good, or if you lose the right to read it.";
+  showDialog({ title: `Share ${nameOf(place.key)}` }, h("p", { class: "muted" }, terms), step);
+}
+
+/** @param {{url: string, expires?: string}} made */
+function outcome({ url, expires }) {
+  const { hostname } = new URL(url);
+  const hint = `Valid until ${time(expires)}, your time.`;
+  return [
+    input("Link", { name: "link", value: url, readonly: true, hint, onfocus: (event) => event.target.select() }),
+    copyButton("link", url),
+    LOOPBACK.test(hostname) &&
+      notice(
+        "warning",
+        h("strong", {}, `This link names ${hostname}, so it works only on this computer.`),
+        h("p", {}, "Give the server's setting ", h("code", {}, "public-url"), " an address that others can reach."),
+      ),
+  ];
+}

@@ -1,0 +1,75 @@
+// Shows and edits the tags of an object.
+
+import { s3, s3Xml } from "../../api/services.js";
+import { h } from "../../lib/dom.js";
+import { all, element, text } from "../../lib/xml.js";
+import { button } from "../../ui/button.js";
+import { formDialog } from "../../ui/dialog.js";
+import { editable, edited, input } from "../../ui/form.js";
+import { card, facts } from "../../ui/layout.js";
+import { toast } from "../../ui/notice.js";
+import { view } from "../../ui/view.js";
+
+/** @typedef {import("./stored.js").Place} Place */
+
+/**
+ * @param {Place} place
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<[string, string][]>}
+ */
+export async function readTags(place, signal) {
+  const tagging = await s3Xml("GET", { ...place, tagging: "" }, { signal });
+  return all(tagging, "TagSet/Tag").map((tag) => [text(tag, "Key"), text(tag, "Value")]);
+}
+
+/** @param {Place} place */
+export function tagsCard(place) {
+  const shown = view({
+    load: (signal) => readTags(place, signal),
+    render: (tags) => (tags.length > 0 ? facts(tags) : h("p", { class: "muted" }, "No tags.")),
+    denied: () => h("p", { class: "muted" }, "You may not read the tags."),
+  });
+  const edit = async () => (await editTags(place)) && shown.reload();
+  return card({ title: "Tags", actions: button("Edit tags", edit, { kind: "quiet" }) }, shown);
+}
+
+/** @param {Place} place */
+async function editTags(place) {
+  const tags = await readTags(place);
+  const rows = h("div", { class: "stack" });
+  const addRow = ([name, value] = ["", ""]) => {
+    const remove = () => {
+      row.remove();
+      adder.focus();
+    };
+    const row = h(
+      "div",
+      { class: "object-tag" },
+      input("Name", { name: "name", value: editable(name) }),
+      input("Value", { name: "value", value: editable(value) }),
+      button("", remove, { icon: "trash", label: `Remove tag ${name}` }),
+    );
+    return rows.appendChild(row);
+  };
+  const adder = button("Add tag", () => addRow().querySelector("input")?.focus(), { icon: "plus" });
+  for (const tag of tags) addRow(tag);
+  if (tags.length === 0) addRow();
+  return formDialog(
+    { title: "Edit tags", submit: "Save", action: (_, data) => save(place, data) },
+    rows,
+    h("div", {}, adder),
+  );
+}
+
+/**
+ * @param {Place} place
+ * @param {FormData} data
+ */
+async function save(place, data) {
+  const [names, values] = ["name", "value"].map((field) => data.getAll(field).map((one) => edited(String(one))));
+  const tags = names.flatMap((name, at) =>
+    name || values[at] ? element("Tag", element("Key", name), element("Value", values[at])) : [],
+  );
+  await s3("PUT", { ...place, tagging: "" }, { document: element("Tagging", element("TagSet", tags)) });
+  toast("Saved the tags");
+}

@@ -1,0 +1,90 @@
+// The versions and delete markers of one key.
+
+import { s3 } from "../../api/services.js";
+import { h } from "../../lib/dom.js";
+import { size, time } from "../../lib/format.js";
+import { go, href } from "../../lib/route.js";
+import { button } from "../../ui/button.js";
+import { badge, card } from "../../ui/layout.js";
+import { toast } from "../../ui/notice.js";
+import { table } from "../../ui/table.js";
+import { view } from "../../ui/view.js";
+import { deleteOne } from "./delete.js";
+import { download } from "./download.js";
+import { readPage } from "./listing.js";
+import { makeCurrent } from "./transfer-dialogs.js";
+
+/** @typedef {import("./listing.js").Entry} Entry */
+/** @typedef {import("./stored.js").Place} Place */
+
+/** @param {Entry} entry */
+export function versionBadge({ kind, isOld }) {
+  if (kind === "marker") return isOld ? badge("Delete marker") : badge("Deleted", "warning", "trash");
+  return isOld ? badge("Old") : badge("Current", "good");
+}
+
+/** @param {Place} place */
+export function versionsCard(place) {
+  const { bucket, key } = place;
+  /** @type {import("../../ui/view.js").View} */
+  const shown = view({
+    load: (signal) => readPage({ bucket, prefix: key, delimiter: "/", withVersions: true }, {}, signal),
+    render: ({ entries, next }) => {
+      const versions = entries.filter((entry) => entry.key === key);
+      if (versions.length === 0) return h("p", { class: "muted" }, "This key has no versions.");
+      const all = h("a", { href: href("objects", { bucket, prefix: key, versions: 1 }) }, "List all versions");
+      return [
+        table("Versions", versions, [
+          {
+            title: "Modified",
+            kind: "short",
+            cell: (one) => h("span", { class: "row" }, time(one.modified), versionBadge(one)),
+          },
+          { title: "Version", cell: (one) => versionLink(place, one) },
+          { title: "Size", kind: "number", cell: (one) => one.kind === "object" && size(one.size) },
+          { title: "Actions", kind: "actions", cell: (one) => actions(place, one, () => shown.reload()) },
+        ]),
+        next && versions.length === entries.length && h("p", {}, "These are the newest versions. ", all),
+      ];
+    },
+    denied: () => h("p", { class: "muted" }, "You may not list versions."),
+  });
+  return card({ title: "Versions" }, shown);
+}
+
+/**
+ * @param {Place} shown
+ * @param {Entry} entry
+ */
+function versionLink({ bucket, key }, { kind, versionId, isOld }) {
+  const id = h("code", {}, versionId);
+  return kind === "marker"
+    ? id
+    : h("a", { href: href("object", { bucket, key, version: isOld ? versionId : "" }) }, id);
+}
+
+/**
+ * @param {Place} shown
+ * @param {Entry} entry
+ * @param {() => unknown} reload loads the list of versions again
+ */
+function actions(shown, { kind, key, versionId, isOld }, reload) {
+  const place = { ...shown, versionId };
+  const showCurrent = () => go("object", { bucket: shown.bucket, key });
+  const remove = async () => {
+    if (await deleteOne(place)) isOld && versionId !== shown.versionId ? reload() : showCurrent();
+  };
+  const undelete = async () => {
+    await s3("DELETE", place);
+    toast("Removed the delete marker");
+    showCurrent();
+  };
+  if (kind === "marker" && !isOld) return button("Undo deletion", undelete, { kind: "quiet" });
+  return [
+    kind === "object" && [
+      isOld && button("Make current", () => makeCurrent(place), { kind: "quiet" }),
+      button("", () => download(place), { kind: "quiet", icon: "download", label: `Download version ${versionId}` }),
+    ],
+    button("", remove, { kind: "quiet", icon: "trash", label: `Delete version ${versionId}` }),
+  ];
+}
