@@ -44,8 +44,8 @@ pub struct CreateRole {
     pub account: Option<AccountReference>,
     pub name: RoleName,
     pub path: UserPath,
-    /// The trust policy as JSON text.
-    pub trust: String,
+    /// The trust policy as JSON text. An existing role keeps its own if this is absent.
+    pub trust: Option<String>,
     /// The longest session. A new role has 3,600 seconds by default.
     pub session_seconds_max: Option<u64>,
     /// Whether to change an existing role of this name. It keeps its path, policies and sessions.
@@ -67,7 +67,13 @@ impl Perform for CreateRole {
                 Some(role) if self.replace => role,
                 _ => store.create(Role, self.name.as_str(), &self.path).await?,
             };
-            store.set_trust(&mut role, &self.trust).await?;
+            match &self.trust {
+                Some(trust) => store.set_trust(&mut role, trust).await?,
+                None if role.row.role.trust.is_empty() => {
+                    return Err(AdminError::Invalid("a new role needs a trust policy".to_owned()));
+                }
+                None => {}
+            }
             role.set_session_seconds(self.session_seconds_max.unwrap_or(role.row.role.session_seconds_max))?;
             store.put(&role);
             role

@@ -12,7 +12,7 @@ use cairn_runtime::gauges::Samples;
 use cairn_telemetry::metrics::Page;
 
 use super::problems::{ProblemKind, problems};
-use super::status::{DiskLine, ShardLine, StatusPage, StatusSource, SurveyCache};
+use super::status::{Detail, DiskLine, ShardLine, StatusPage, StatusSource, SurveyCache};
 
 /// How long the samples are cached. Building a status page sends a request to every node, and Prometheus may scrape
 /// every gateway.
@@ -31,7 +31,7 @@ impl ClusterMetrics {
 
     pub(super) async fn add_to(&self, page: &mut Page) {
         let source = Arc::clone(&self.source);
-        let survey = async move { Arc::new(samples_of(&source.status().await)) };
+        let survey = async move { Arc::new(samples_of(&source.status(Detail::Full).await)) };
         if let Some(samples) = self.cache.get(&self.context, FRESH_MAX, survey).await {
             page.add_samples(&samples);
         }
@@ -114,7 +114,7 @@ mod tests {
 
     #[async_trait::async_trait]
     impl StatusSource for SlowCluster {
-        async fn status(&self) -> StatusPage {
+        async fn status(&self, _: crate::Detail) -> StatusPage {
             *self.0.lock() += 1;
             Context::current().clock.sleep(Duration::from_secs(1)).await;
             StatusPage::default()

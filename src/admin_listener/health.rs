@@ -146,7 +146,7 @@ mod tests {
 
     #[async_trait::async_trait]
     impl StatusSource for SlowCluster {
-        async fn status(&self) -> StatusPage {
+        async fn status(&self, _: crate::Detail) -> StatusPage {
             unreachable!("the status page is too expensive for a health check")
         }
 

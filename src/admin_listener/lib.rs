@@ -46,6 +46,6 @@ pub use procedures::{
 pub use route::AdminOperation;
 pub use router::AdminRouter;
 pub use status::{
-    ClusterVerdict, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, StatusPage,
+    ClusterVerdict, Detail, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, StatusPage,
     StatusSource, UpgradeLine,
 };

@@ -14,7 +14,7 @@ use crate::exposition::ClusterMetrics;
 use crate::health::{HealthCheck, Readiness, text};
 use crate::limits::RECENT_STATUS_MAX;
 use crate::problems::{Problem, problems};
-use crate::status::{ProblemLine, StatusSource, SurveyCache};
+use crate::status::{Detail, ProblemLine, StatusSource, SurveyCache};
 
 /// Asks for the page that `cairn admin status --json` prints. One page is built at a time, and waiting requests share
 /// the next one.
@@ -32,7 +32,7 @@ pub(crate) struct Pages {
     /// The metrics of the whole cluster, which gateways and `cairn server` show in addition to their own metrics.
     pub(crate) cluster_metrics: Option<ClusterMetrics>,
     /// The last status page and the time when its scan began. The lock is held during a scan.
-    pub(crate) last_status: Mutex<Option<(Instant, Response<Bytes>)>>,
+    pub(crate) last_status: Mutex<Option<(Instant, Detail, Response<Bytes>)>>,
     pub(crate) recent_heal: SurveyCache<Response<Bytes>>,
 }
 
@@ -71,19 +71,23 @@ pub(crate) async fn metrics(pages: &Pages, _: &Uri) -> Response<Bytes> {
 /// one scan, they all wait for the next scan and share its page. Open consoles ask with `?recent`, and so share more.
 pub(crate) async fn status(pages: &Pages, uri: &Uri) -> Response<Bytes> {
     let asked = pages.context.clock.now();
-    let age_max = if uri.query() == Some("recent") { RECENT_STATUS_MAX } else { Duration::ZERO };
+    let (detail, age_max) = match uri.query() {
+        Some("recent") => (Detail::Brief, RECENT_STATUS_MAX),
+        _ => (Detail::Full, Duration::ZERO),
+    };
     let mut last = pages.last_status.lock().await;
-    if let Some((began, page)) = &*last
+    if let Some((began, known, page)) = &*last
+        && *known >= detail
         && *began + age_max > asked
     {
         return page.clone();
     }
     metrics::counter!("cairn_status_pages_total").increment(1);
     let began = pages.context.clock.now();
-    let mut page = pages.source.status().await;
+    let mut page = pages.source.status(detail).await;
     let line = |problem: Problem| ProblemLine { kind: problem.kind.label().to_owned(), text: problem.text };
     page.problems = problems(&page).into_iter().map(line).collect();
-    last.insert((began, json(&page))).1.clone()
+    last.insert((began, detail, json(&page))).2.clone()
 }
 
 pub(crate) async fn heal(pages: &Pages, uri: &Uri) -> Response<Bytes> {

@@ -13,10 +13,17 @@ use tokio::sync::Mutex;
 use super::heal_page::HealPage;
 use super::procedures::JobLine;
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Detail {
+    /// Leaves `garbage_rows` out. Counting them takes seconds after a mass deletion, which is too much for polling.
+    Brief,
+    Full,
+}
+
 #[async_trait]
 pub trait StatusSource: Send + Sync + 'static {
     /// Collects the status of all nodes. A node that does not answer in time is reported as down.
-    async fn status(&self) -> StatusPage;
+    async fn status(&self, detail: Detail) -> StatusPage;
 
     /// Returns the healer's summary.
     async fn heal(&self) -> Result<HealPage, MetadataError>;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_admin::usage::{ClusterUsage, cluster_usage};
-use cairn_admin_listener::{AdminAnswer, DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
+use cairn_admin_listener::{AdminAnswer, Detail, DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
 use cairn_catalog::query::{GetMembers, Members};
 use cairn_gateway::{MinioPage, MinioPages};
 use cairn_metadata::Route;
@@ -64,7 +64,7 @@ impl ProcessPages {
 
     async fn info(&self) -> Result<Value> {
         let source = self.status.lock().await;
-        let status = source.status().await;
+        let status = source.status(Detail::Full).await;
         let (client, deadline) = (self.model.metadata(), self.clock.now() + INFO_WAIT_MAX);
         let members = client.query(Route::ROOT, GetMembers, deadline).await?;
         let (_, map) = client.cluster_map(deadline).await?.context("the cluster has no disks yet")?;

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use cairn_admin_listener::{ClusterVerdict, HealPage, JobLine, StatusPage, StatusSource, obstacles};
+use cairn_admin_listener::{ClusterVerdict, Detail, HealPage, JobLine, StatusPage, StatusSource, obstacles};
 use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
 use cairn_catalog::rows;
 use cairn_jobs::Overview;
@@ -140,9 +140,12 @@ impl ClusterStatus {
 
     /// Returns two counts: the versions and parts that lack a fragment, and the rows of the garbage table. A count is
     /// `None` if a shard does not answer.
-    async fn counts(&self, deadline: Instant) -> (Option<u64>, Option<u64>) {
+    async fn counts(&self, detail: Detail, deadline: Instant) -> (Option<u64>, Option<u64>) {
         let Ok(map) = self.client.shard_map(deadline).await else { return (None, None) };
         let shards: Vec<ShardId> = map.shards.iter().map(|shard| shard.id).collect();
+        if detail == Detail::Brief {
+            return (self.degraded(&shards, deadline).await, None);
+        }
         futures::join!(self.degraded(&shards, deadline), self.garbage(&shards, deadline))
     }
 
@@ -201,7 +204,7 @@ async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<No
 
 #[async_trait]
 impl StatusSource for ClusterStatus {
-    async fn status(&self) -> StatusPage {
+    async fn status(&self, detail: Detail) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
         // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
         let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs, live) = futures::join!(
@@ -209,7 +212,7 @@ impl StatusSource for ClusterStatus {
             self.cluster(deadline),
             self.client.format(ShardId::ROOT, deadline),
             self.client.cluster_map(deadline),
-            self.counts(deadline),
+            self.counts(detail, deadline),
             self.summary(),
             self.jobs(deadline),
             self.live_groups(deadline)

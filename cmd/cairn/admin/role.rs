@@ -46,7 +46,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
                 account,
                 name,
                 path: UserPath::parse(required(matches, "path"))?,
-                trust: file_text(matches, "trust")?.unwrap_or_default(),
+                trust: file_text(matches, "trust")?,
                 session_seconds_max: matches.get_one("longest-session").copied(),
                 replace: matches.get_flag("replace"),
             };

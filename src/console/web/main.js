@@ -1,54 +1,78 @@
 // Starts the console: signs in, builds the frame, and shows the page of each URL.
 
+import { send } from "./api/http.js";
 import { confirmSession, session, signIns, signOut } from "./api/session.js";
 import { byId, fill, h } from "./lib/dom.js";
 import { duration } from "./lib/format.js";
 import { currentRoute, href } from "./lib/route.js";
 import { sleep, untilVisible } from "./lib/tasks.js";
-import { ACCESS_PAGES } from "./pages/access/pages.js";
 import { bucketsPage } from "./pages/buckets/buckets.js";
-import { settingsPage } from "./pages/buckets/settings.js";
 import { clusterPage } from "./pages/cluster/cluster.js";
 import { healthMark } from "./pages/cluster/health-mark.js";
 import { objectPage } from "./pages/objects/object.js";
 import { objectsPage } from "./pages/objects/objects.js";
 import { showSignIn } from "./pages/sign-in.js";
-import { usagePage } from "./pages/usage/usage.js";
 import { button } from "./ui/button.js";
 import { icon } from "./ui/icon.js";
 import { empty, pageHead } from "./ui/layout.js";
 import { messageOf, notice } from "./ui/notice.js";
+import { view } from "./ui/view.js";
 import { uploadPanel } from "./uploads/panel.js";
 
 /** @typedef {(query: URLSearchParams) => import("./lib/dom.js").Child} Page */
 
 /**
- * The first page of a section is the target of its link.
- * @type {{label: string, icon: import("./ui/icon.js").IconName, needsMark?: true, pages: Record<string, Page>}[]}
+ * The first name of a section is the target of its link. A name also covers the pages `NAME-…`.
+ * @type {{label: string, icon: import("./ui/icon.js").IconName, needsMark?: true, names: string[]}[]}
  */
 const SECTIONS = [
-  {
-    label: "Buckets",
-    icon: "bucket",
-    pages: { buckets: bucketsPage, objects: objectsPage, object: objectPage, settings: settingsPage },
-  },
-  { label: "Access", icon: "key", pages: ACCESS_PAGES },
-  { label: "Cluster", icon: "cluster", needsMark: true, pages: { cluster: clusterPage } },
-  { label: "Usage", icon: "chart", needsMark: true, pages: { usage: usagePage } },
+  { label: "Buckets", icon: "bucket", names: ["buckets", "objects", "object", "settings"] },
+  { label: "Access", icon: "key", names: ["access"] },
+  { label: "Cluster", icon: "cluster", needsMark: true, names: ["cluster"] },
+  { label: "Usage", icon: "chart", needsMark: true, names: ["usage"] },
 ];
+/** @type {Map<string, Page>} */
+const pages = new Map(
+  Object.entries({ buckets: bucketsPage, objects: objectsPage, object: objectPage, cluster: clusterPage }),
+);
+/** @type {Map<string, () => Promise<Record<string, Page>>>} the pages that load at their first visit */
+const unloaded = new Map(
+  Object.entries({
+    settings: async () => ({ settings: (await import("./pages/buckets/settings.js")).settingsPage }),
+    access: async () => (await import("./pages/access/pages.js")).ACCESS_PAGES,
+    usage: async () => ({ usage: (await import("./pages/usage/usage.js")).usagePage }),
+  }),
+);
 const HEARTBEAT_MILLISECONDS = 4000;
 
 function showPage() {
   const route = currentRoute();
   const name = route.page || "buckets";
-  const open = SECTIONS.find((section) => Object.hasOwn(section.pages, name));
+  const [family] = name.split("-");
   const links = SECTIONS.filter((section) => !section.needsMark || session().mark).map((section) => {
-    const attributes = { href: href(Object.keys(section.pages)[0]), "aria-current": section === open && "page" };
+    const attributes = { href: href(section.names[0]), "aria-current": section.names.includes(family) && "page" };
     return h("a", attributes, icon(section.icon), section.label);
   });
   fill(byId("sections"), links);
-  fill(byId("page"), (open?.pages[name] ?? missingPage)(route.query)).focus({ preventScroll: true });
+  const content = unloaded.has(family) ? loadingPage(family) : (pages.get(name) ?? missingPage)(route.query);
+  fill(byId("page"), content).focus({ preventScroll: true });
   byId("page").scrollTo(0, 0);
+}
+
+/** @param {string} family */
+function loadingPage(family) {
+  const load = async (/** @type {AbortSignal} */ signal) => {
+    // A browser can remember a failed import until a reload, so first wait for the gateway.
+    await send("HEAD", "./", { signal });
+    try {
+      for (const [name, page] of Object.entries((await unloaded.get(family)?.()) ?? {})) pages.set(name, page);
+    } catch (cause) {
+      throw new Error("This page cannot be loaded, perhaps after an upgrade. Reload the tab.", { cause });
+    }
+    unloaded.delete(family);
+    if (!signal.aborted) showPage();
+  };
+  return view({ load, render: () => null });
 }
 
 function missingPage() {

@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import time
-from pathlib import Path
 
 import pytest
 import urllib3
@@ -379,17 +378,7 @@ def test_the_cluster_looks_right_with_200_disks_a_rebuild_and_an_upgrade(staged)
 
 @pytest.mark.alone
 def test_ten_open_consoles_share_the_surveys_of_an_idle_cluster(visit, own_cluster):
-    cluster, seconds = own_cluster.start(), 20
-
-    def counters():
-        stats = [Path(f"/proc/{process['pid']}/stat").read_text().split() for process in cluster.processes()]
-        return sum(int(stat[13]) + int(stat[14]) for stat in stats) / os.sysconf("SC_CLK_TCK"), time.monotonic()
-
-    def percent_of_a_core():
-        used, began = counters()
-        first.page.wait_for_timeout(seconds * 1_000)
-        used_later, ended = counters()
-        return 100 * (used_later - used) / (ended - began)
+    cluster = own_cluster.start()
 
     def surveys():
         page = urllib3.request("GET", f"{cluster.admin.url}/metrics").data.decode()
@@ -402,8 +391,6 @@ def test_ten_open_consoles_share_the_surveys_of_an_idle_cluster(visit, own_clust
         expect(tab.get_by_role("heading", name=SHARED)).to_be_visible(**LONG)
     assert not any(tab.evaluate("document.hidden") for tab in tabs)
     began, before = time.monotonic(), surveys()
-    watched = percent_of_a_core()
+    for _ in range(3):
+        first.page.wait_for_event("response", lambda response: bool(STATUS.search(response.url)), **LONG)
     assert 0 < surveys() - before <= (time.monotonic() - began) / 4 + 1
-    for tab in tabs:
-        tab.goto("about:blank")
-    print(f"{COUNTS_PREFIX}{watched:.1f} % of a core with ten consoles, {percent_of_a_core():.1f} % without")

@@ -80,7 +80,7 @@ class Feed extends EventTarget {
 
 export const statusFeed = new Feed(readStatus);
 /** @type {Feed<Heal>} */
-export const healFeed = new Feed(() => admin("heal"));
+export const healFeed = new Feed(() => admin("heal?recent"));
 
 /** @returns {Promise<Figures>} */
 export async function readFigures() {
