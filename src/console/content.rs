@@ -43,7 +43,7 @@ const STORED_HEADERS: &[&str] =
 pub(crate) enum Intent {
     Show,
     Save,
-    /// Like `Show`, and the browser undoes a stored `Content-Encoding`, as for a link to the S3 port.
+    /// Only a picture is shown. The browser undoes a stored `Content-Encoding`, as for a link to the S3 port.
     Share,
 }
 
@@ -73,6 +73,8 @@ pub(crate) fn disarm(response: Response<ResponseBody>, name: &str, intent: Inten
     let essence = sent.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next()).unwrap_or_default();
     let shown = SHOWN_TYPES.iter().find(|listed| listed.eq_ignore_ascii_case(essence.trim()));
     let (content_type, place) = match (shown, intent) {
+        // Under the sandbox, some browsers show a blank tab for a PDF or a video. A link's reader has no other way to it.
+        (Some(listed), Intent::Share) if !listed.starts_with("image/") => (*listed, "attachment"),
         (Some(listed), Intent::Show | Intent::Share) => (*listed, "inline"),
         _ => ("application/octet-stream", "attachment"),
     };

@@ -33,6 +33,8 @@ struct Asked {
     /// The life of a share link.
     #[serde(default)]
     seconds: u64,
+    /// The ETag of the object that the sharer has seen.
+    etag: Option<String>,
 }
 
 impl Asked {
@@ -71,8 +73,13 @@ pub(crate) async fn share(call: Called) -> Answer {
         return Err(AdminError::NeedsUpgrade(format!("Share links need a finished upgrade. {advice}")).into());
     }
     let mut target = Target::of(&asked.pairs())?;
+    let shared_etag = pin_version(&call, &session, &mut target).await?;
+    if asked.etag.as_ref().is_some_and(|seen| seen.trim_matches('"') != shared_etag) {
+        let message = "The object was replaced after this page had loaded. Look at it again before you share it.";
+        return Err(Failure::new(StatusCode::PRECONDITION_FAILED, "PreconditionFailed", message));
+    }
     let token = Token {
-        shared_etag: pin_version(&call, &session, &mut target).await?,
+        shared_etag,
         // The signature ties the token to one key, because nobody gets the token's secret.
         policy: policy_allowing(&["s3:GetObject", "s3:GetObjectVersion", "kms:Decrypt"]),
         is_sign_in: false,

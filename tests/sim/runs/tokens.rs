@@ -26,7 +26,7 @@ async fn create_role(fixture: &Fixture) -> String {
         account: None,
         name: name(),
         path: UserPath::default(),
-        trust,
+        trust: Some(trust),
         session_seconds_max: None,
         replace: false,
     };

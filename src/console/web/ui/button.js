@@ -7,7 +7,7 @@ import { problem } from "./notice.js";
 
 /**
  * @typedef {object} Look
- * @property {"primary" | "danger" | "quiet"} [kind]
+ * @property {"primary" | "danger" | "quiet" | "quiet danger"} [kind]
  * @property {import("./icon.js").IconName} [icon]
  * @property {string} [label] the name for screen readers, such as "Delete ann". It must contain the text.
  */

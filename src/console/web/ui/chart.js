@@ -35,7 +35,9 @@ export function chart(plan) {
     plan.points.map((_, index) => column(plan, { index, ids, top: marks[marks.length - 1] })),
   );
   const details = h("details", {}, h("summary", {}, "Show as a table"), tableOf(plan));
-  return h("div", { class: "chart" }, ids.length > 1 && legend(plan, ids), picture, details);
+  const hint =
+    plan.points.some(({ values }) => !values) && h("p", { class: "hint" }, "Areas with “?” have no records.");
+  return h("div", { class: "chart" }, ids.length > 1 && legend(plan, ids), picture, hint, details);
 }
 
 /**

@@ -69,6 +69,7 @@ export function edited(text) {
 export function textArea(label, { hint, value = "", ...attributes }) {
   const control = h("textarea", { rows: 14, autocapitalize: "off", spellcheck: "false", ...attributes });
   control.value = value;
+  control.setSelectionRange(0, 0);
   return labelled(label, control, hint);
 }
 

@@ -23,9 +23,11 @@ export function notice(tone, ...content) {
  */
 export function problem(error, advice = adviceFor(error)) {
   const id = error instanceof ApiError && error.requestId && `${error.code} · Request id ${error.requestId}`;
+  const quotesArns = isError(error, 403) && messageOf(error).includes(" is not authorized to ");
   const shown = notice(
     isError(error, 403) ? "warning" : "bad",
-    h("strong", {}, messageOf(error)),
+    h("strong", {}, quotesArns ? "You may not do this." : messageOf(error)),
+    quotesArns && h("p", { class: "hint" }, messageOf(error)),
     advice && h("p", {}, advice),
     id && h("p", { class: "hint" }, id),
   );
@@ -62,7 +64,9 @@ export function announce(text) {
 
 /** @param {unknown} error */
 function adviceFor(error) {
-  if (!(error instanceof ApiError) || isError(error, 429, 501)) return "";
+  if (!(error instanceof ApiError) || isError(error, 429, 501, "Refused", "PreconditionFailed")) return "";
+  if (isError(error, "InvalidTag"))
+    return "Each tag needs its own key. Use letters, digits, spaces and + - = . _ : / @";
   if (isError(error, "GatewayAway")) return "Check the server and the network, and whether the change was made.";
   if (isError(error, "ProxyError")) return "Check the proxy's limits and paths.";
   if (isError(error, "AccessDenied", "403", "Forbidden")) return "If you need this right, ask an administrator.";
