@@ -9,10 +9,10 @@ from urllib.parse import quote
 import pytest
 from playwright.sync_api import expect
 
-from harness.accounts import Keys, admin_cli, random_name
+from harness.accounts import admin_cli
 from harness.console import AWKWARD_TEXTS
-from harness.identity import BUILT_IN, allow, code_of, deny, policy, trusting
-from harness.processes import clean_environment, run
+from harness.console_access import act, enter, press, refused, show, take_secret, text_of
+from harness.identity import BUILT_IN, allow, code_of, deny, policy
 from harness.waiting import wait_until
 
 IDENTITY_CALLS = re.compile("/api/(iam|admin/)")
@@ -30,79 +30,10 @@ def manage(request, visit, tenant):
     return open_page
 
 
-def show(console, view):
-    """Opens another view, and waits until the old one has gone."""
-    heading = console.page.locator("h1").element_handle()
-    console.open(view)
-    heading.wait_for_element_state("hidden")
-
-
-def enter(console, fields):
-    for label, value in fields.items():
-        if label in ("Access", "Template", "Policy", "Group", "User", "Kind"):
-            console.field(label).select_option(label=value)
-        else:
-            console.field(label).fill(value)
-
-
-def act(console, button, submit=None, **fields):
-    """Opens a dialog, fills it in and submits it."""
-    console.click(button)
-    expect(console.page.get_by_role("dialog")).to_be_visible()
-    enter(console, fields)
-    console.submit(submit or button)
-
-
-def press(console, button):
-    """Submits a form that stays open, and waits for the outcome."""
-    console.click(button)
-    expect(console.button(button)).not_to_have_attribute("aria-busy", "true")
-
-
-def refused(console, button, message):
-    press(console, button)
-    expect(console.front.get_by_role("alert").first).to_contain_text(message)
-
-
-def take_secret(console):
-    keys = Keys(console.field("Access key").input_value(), console.field("Secret key").input_value())
-    console.submit("Done")
-    return keys
-
-
-def text_of(console, label):
-    return console.front.get_by_role("group", name=label, exact=True).text_content()
-
-
 def key_states(tenant, user):
     return {
         key["AccessKeyId"]: key["Status"] for key in tenant.iam.list_access_keys(UserName=user)["AccessKeyMetadata"]
     }
-
-
-@pytest.mark.client("awscli")
-@pytest.mark.client("rclone")
-def test_the_copied_settings_of_a_new_user_work_in_aws_and_rclone(visit, tenant, tmp_path):
-    console = visit(tenant.store, "access", who=tenant.account, permissions=["clipboard-read", "clipboard-write"])
-    act(console, "Create user", Name="ann", Access="Read and write one bucket", Bucket=tenant.bucket)
-    console.sees("The endpoint is a guess")
-    expect(console.field("Secret key")).not_to_be_editable()
-    for client in ("AWS CLI", "rclone"):
-        press(console, f"Copy {client} settings")
-        copied = console.page.evaluate("navigator.clipboard.readText()")
-        assert f" = {tenant.store.endpoint}\n" in copied
-        (tmp_path / client).write_text(copied)
-    secret = take_secret(console).secret_key
-    expect(console.page.locator("dialog")).to_have_count(0)
-    assert secret not in console.page.content() + console.page.evaluate(
-        "JSON.stringify([location, localStorage, sessionStorage])"
-    )
-
-    (tmp_path / "note").write_text("hello")
-    run(["rclone", "--config", tmp_path / "rclone", "copy", tmp_path / "note", f"cairn:{tenant.bucket}"])
-    environment = clean_environment(AWS_CONFIG_FILE=str(tmp_path / "AWS CLI"), AWS_SHARED_CREDENTIALS_FILE="/dev/null")
-    aws = ["aws", "--profile", "cairn"]
-    assert run([*aws, "s3", "cp", f"s3://{tenant.bucket}/note", "-"], environment).stdout == b"hello"
 
 
 def test_the_keyboard_makes_a_user_who_reads_only_one_bucket(manage, tenant):
@@ -160,7 +91,7 @@ def test_each_template_grants_its_rights_and_no_more(visit, tenant):
     console = visit(tenant.store, "access", who=tenant.account)
     tenant.s3.put_object(Bucket=tenant.bucket, Key="a*/file", Body=b"")
     for template, rights in [("Read one prefix", "r"), ("Read and write one prefix", "rw")]:
-        act(console, "Create user", Name=rights, Access=template, Bucket=tenant.bucket, Prefix="a*")
+        act(console, "Create user", Name=rights, Access=template, Bucket=tenant.bucket, Prefix="a*/")
         keys = take_secret(console)
         assert [tenant.rights(keys, key) for key in ("a*/file", "ab/file", "a*b/file", "file")] == [rights, "", "", ""]
         assert keys.client(tenant.store).list_objects_v2(Bucket=tenant.bucket, Prefix="a*/")["KeyCount"] == 1
@@ -307,45 +238,6 @@ def test_the_answer_to_a_question_shows_the_deciding_statement(manage, tenant):
     refused(console, "Check", "no action 's3:Dance'")
 
 
-def test_an_administrator_sees_the_deciding_statement_of_a_buckets_policy(visit, store, s3, bucket):
-    user = admin_cli(store).call("user", "create", random_name("user"))
-    statement = deny("s3:GetObject", f"arn:aws:s3:::{bucket}/*", Principal={"AWS": user["arn"]})
-    s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
-    console = visit(store, f"access-user?name={user['user_name']}")
-    console.field("Resource").fill(f"{bucket}/file")
-    press(console, "Check")
-    console.sees("statement 1 of the bucket's policy")
-    assert json.loads(text_of(console, "Deciding statement")) == statement
-
-
-def test_an_owner_adds_changes_and_deletes_an_inline_policy(visit, tenant):
-    ann = tenant.user("ann", allow("s3:GetObject"))
-    console = visit(tenant.store, "access-user?name=ann", who=tenant.account)
-    console.click("Add inline policy")
-    enter(console, {"Name": "OWN", "Document": policy(allow("s3:PutObject"))})
-    refused(console, "Add inline policy", "exists already")
-    enter(console, {"Name": "more"})
-    console.submit("Add inline policy")
-    assert tenant.rights(ann) == "rw"
-    act(console, "Edit more", "Save", Document=policy(allow("s3:ListBucket")))
-    act(console, "Delete own", "Delete policy")
-    assert tenant.rights(ann) == "l"
-    enter(console, {"Action": "s3:ListBucket", "Resource": tenant.bucket})
-    press(console, "Check")
-    assert json.loads(text_of(console, "Deciding statement")) == allow("s3:ListBucket")
-    console.sees("a real request may end differently")
-
-
-def test_the_built_in_policies_are_those_of_the_server(visit, tenant):
-    console = visit(tenant.store, "access-policies")
-    names = [one["PolicyName"] for one in tenant.iam.list_policies(Scope="AWS")["Policies"]]
-    expect(console.card("Built-in policies").get_by_role("link")).to_have_text([f"aws/{name}" for name in names])
-    for name in names:
-        show(console, f"access-policy?name=aws/{name}")
-        stored = tenant.iam.get_policy_version(PolicyArn=BUILT_IN + name, VersionId="v1")["PolicyVersion"]
-        assert json.loads(text_of(console, "Document")) == stored["Document"]
-
-
 def test_an_account_is_created_disabled_enabled_and_deleted_by_its_name(visit, own_server):
     own_server.settings["CAIRN_PUBLIC_URL"] = "https://127.0.0.2:8443"
     own_server.start()
@@ -397,45 +289,6 @@ def test_a_user_who_may_list_nothing_replaces_the_key_of_the_sign_in(visit, tena
     assert key_states(tenant, "ann") == {old.access_key: "Inactive", new.access_key: "Active"}
 
 
-def test_a_refused_deletion_leaves_the_keys_and_an_unlisted_policy_can_be_typed(visit, tenant):
-    ann = tenant.user("ann")
-    clerk = tenant.user("clerk", allow("iam:*"), deny(["iam:DeleteUser", "iam:ListPolicies"]))
-    console = visit(tenant.store, "access-user?name=ann", who=clerk)
-    console.click("Attach policy")
-    console.field("Policy").fill("aws/AmazonS3ReadOnlyAccess")
-    console.submit("Attach policy")
-    console.click("Delete user")
-    refused(console, "Delete user", "iam:DeleteUser")
-    assert tenant.rights(ann) == "rl"
-
-
-def test_a_viewer_sees_every_page_and_no_button_that_changes_something(visit, store, tenant):
-    admin, name = admin_cli(store), random_name("auditor")
-    arn, key = admin.call("user", "create", name)["arn"], admin.call("key", "create", "--user", name)
-    store.client("iam").create_role(RoleName=name, AssumeRolePolicyDocument=trusting(arn))
-    admin.call("role", "mark", name, "viewer")
-    console = visit(store, f"access-role?name={name}", who=False)
-    console.page.get_by_text("Assume a role").click()
-    console.field("Role").fill(name)
-    console.sign_in(Keys(key["access_key"], key["secret_key"]))
-    console.sees("viewer: its sessions see the whole cluster")
-    for view, text in populate(tenant).items():
-        show(console, view)
-        console.sees(text)
-        expect(console.page.locator("main .loading, main [role=alert]")).to_have_count(0)
-        assert set(console.page.locator("main button").all_inner_texts()) <= {"Check", "Previous", "Next"}
-
-
-def test_a_list_has_the_users_beyond_the_servers_first_page(visit, tenant):
-    for number in range(1001):
-        tenant.iam.create_user(UserName=f"user-{number:04}")
-    for who in (tenant.store, tenant.account):
-        console = visit(tenant.store, f"access?account={tenant.account.account_id}", who=who)
-        console.sees("1 to 100 of 1,001")
-        console.field("Filter by name").fill("R-1000")
-        expect(console.page.get_by_role("table").get_by_role("link")).to_have_text(["user-1000"])
-
-
 def test_awkward_texts_stay_text_in_names_prefixes_questions_and_addresses(manage, tenant):
     console = manage("user")
     console.sees("The address has no name")
@@ -481,60 +334,3 @@ def test_awkward_texts_in_the_other_dialogs_get_the_servers_refusal(visit, store
             enter(console, fixed | dict.fromkeys(labels, text))
             refused(console, f"Create {noun}", re.compile(f"^'{re.escape(text[:4])}.* is not a"))
         console.submit("Cancel")
-
-
-def populate(tenant):
-    """Fills an account. Returns each of its views, with a text that the view shows."""
-    reports = tenant.policy("read-reports", allow(["s3:GetObject", "s3:GetObjectVersion"], "arn:aws:s3:::reports/*"))
-    tenant.iam.create_group(GroupName="analysts")
-    tenant.iam.attach_group_policy(GroupName="analysts", PolicyArn=f"{BUILT_IN}AmazonS3ReadOnlyAccess")
-    tenant.user("build-server")
-    for name in ("ann", "bob.meier@example.org"):
-        tenant.user(name, allow("s3:ListAllMyBuckets"))
-        tenant.iam.add_user_to_group(GroupName="analysts", UserName=name)
-        tenant.iam.attach_user_policy(UserName=name, PolicyArn=reports)
-    tenant.role("nightly-backup", allow("s3:*"))
-    views = {
-        "accounts?": "Account id",
-        "keys?": tenant.account.access_key,
-        "users?": "build-server",
-        "groups?": "analysts",
-        "roles?": "nightly-backup",
-        "policies?": "read-reports",
-        "group?name=analysts&": "bob.meier",
-        "role?name=nightly-backup&": "1 hour",
-        "policy?name=read-reports&": "bob.meier",
-        "user?name=ann&": "read-reports",
-    }
-    return {f"access-{view}account={tenant.account.display_name}": text for view, text in views.items()}
-
-
-def test_access_looks_right_when_empty_and_in_its_dialogs(visit, tenant):
-    console = visit(tenant.store, "access", who=tenant.account)
-    for page in ("groups", "roles", "policies", "users"):
-        show(console, f"access-{page}")
-        console.examine(f"access-{page}-empty")
-    console.click("Create user")
-    enter(console, {"Name": "ann", "Bucket": "reports"})
-    console.examine("access-create-user")
-    console.submit("Create user")
-    console.sees("Copy the secret key now")
-    console.examine("access-secret")
-    ann = take_secret(console)
-    console.click("Policies")
-    console.click("Create policy")
-    console.examine("access-create-policy")
-    denied = visit(tenant.store, "access", who=ann)
-    denied.sees("iam:ListAccessKeys")
-    denied.examine("access-denied")
-
-
-def test_access_looks_right_when_full(visit, tenant):
-    console = visit(tenant.store, "access")
-    for view, text in populate(tenant).items():
-        show(console, view)
-        console.sees(text)
-        if view.startswith("access-policy?"):
-            enter(console, {"Name": "ann", "Resource": "reports/2026.pdf"})
-            press(console, "Check")
-        console.examine(view.split("?")[0])

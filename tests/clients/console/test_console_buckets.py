@@ -153,3 +153,9 @@ def test_the_list_and_its_figures_recover_from_an_outage(store, tenant, visit):
     expect_figures(console, tenant.bucket, "unknown", "unknown", "unknown")
     console.page.unroute(FIGURES)
     expect_figures(console, tenant.bucket, "Private", "1", "4 B")
+
+
+def test_the_list_says_that_an_object_of_a_private_bucket_can_be_public(visit, tenant):
+    console = visit(tenant.store, "buckets", who=tenant.account)
+    expect(row(console, tenant.bucket)).to_contain_text("Private")
+    console.sees("an object's own ACL")

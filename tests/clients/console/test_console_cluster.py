@@ -1,6 +1,5 @@
 """The page Cluster, and the mark of health in the sidebar."""
 
-import copy
 import os
 import re
 import shutil
@@ -11,38 +10,14 @@ import urllib3
 from playwright.sync_api import expect
 
 from harness.accounts import Keys, random_name
-from harness.console import AWKWARD_TEXTS, WEB
+from harness.console import AWKWARD_TEXTS
+from harness.console_cluster import STATUS, UNKNOWN, mark, printed_count, shown_count, tile, verdict
 from harness.identity import allow, policy, trusting
-from harness.places import CHECKOUT
 from harness.steady_load import COUNTS_PREFIX
 from harness.waiting import DEADLINE_SECONDS, wait_until
 
 LONG = {"timeout": DEADLINE_SECONDS * 1_000}
-SAFE = "All data is safe; any 2 disks may fail, but only 1 of the 3 that hold metadata"
 SHARED = "All data is intact, but 6 disks share 1 device"
-UNKNOWN = "The state of the data is unknown"
-STATUS, HEAL = re.compile(r"/api/admin/status"), re.compile(r"/api/admin/heal")
-
-
-def verdict(console):
-    return console.card("Health").get_by_role("heading", level=2)
-
-
-def mark(console):
-    return console.page.locator(".health-mark")
-
-
-def tile(console, number):
-    return console.page.locator(".disk", has=console.page.get_by_text(f"Disk {number}", exact=True))
-
-
-def shown_count(console):
-    return console.card("Healing").locator(".key-figure strong")
-
-
-def printed_count(server):
-    found = re.search(r"below full redundancy: (\d+)", server.admin.command("heal", "status").stdout.decode())
-    return found[1] if found else "unknown"
 
 
 def disk_states(server):
@@ -75,39 +50,6 @@ def begin(console, verb, number):
 def finish(console, verb):
     console.click(verb)
     expect(console.page.get_by_role("dialog")).to_have_count(0, **LONG)
-
-
-class Staged:
-    """Shows changed copies of a healthy store's answers, in which each disk has its own device."""
-
-    def __init__(self, visit, store):
-        wait_until(lambda: store.admin.status()["disks_may_fail"] and printed_count(store) == "0", "the store is whole")
-        self.status, self.heal = {**store.admin.status(), "problems": []}, store.admin.heal_status()
-        for disk in self.status["disks"]:
-            disk.update(device=str(disk["disk"]), capacity_bytes=16 << 40, free_bytes=10 << 40, used_bytes=6 << 40)
-        for node in self.status["nodes"]:
-            node["name"] = node["name"].replace(str(store.data), "/srv/cairn")
-        self.changes = {}, {}
-        self.console = visit(store, "cluster", who=False)
-        self.console.page.route(STATUS, lambda route: route.fulfill(json=self.status | self.changes[0]))
-        self.console.page.route(HEAL, lambda route: route.fulfill(json=self.heal | self.changes[1]))
-        self.console.sign_in(store)
-        expect(verdict(self.console)).to_have_text(SAFE)
-
-    def show(self, heal=None, **status):
-        self.changes = status, heal or {}
-        self.console.page.evaluate("document.querySelector('cairn-view').reload()")
-        return self.console
-
-    def shards_with(self, *changes):
-        shards = copy.deepcopy(self.status["shards"])
-        shards[-1]["members"] = [shards[-1]["members"][0] | change for change in changes]
-        return shards
-
-
-@pytest.fixture
-def staged(visit, store):
-    return Staged(visit, store)
 
 
 @pytest.mark.faults
@@ -260,7 +202,7 @@ def test_replication_looks_late_while_it_is_paused(visit, own_server):
     server = own_server.start()
     console = visit(server, "cluster")
     console.sees("No bucket is replicated")
-    expect(verdict(console)).to_have_text("All data is intact, but no disk may fail", **LONG)
+    expect(verdict(console)).to_have_text("All data is intact, but one failed disk can lose data", **LONG)
     server.s3().create_bucket(Bucket="photos")
     server.admin.command("replication", "enable", "photos", "--bucket", "copies")
     server.admin.command("replication", "pause", "photos")
@@ -268,112 +210,6 @@ def test_replication_looks_late_while_it_is_paused(visit, own_server):
     console.click("Refresh replication")
     expect(console.card("Replication")).to_contain_text(re.compile(r"photoscopiespaused.*\d s1 version, 2.0 KiB"))
     console.examine("cluster-one-disk")
-
-
-def test_data_is_called_safe_only_if_every_figure_says_so(staged):
-    fragile = "All data is intact, but no metadata member may fail"
-    separate = [node | {"address": "127.0.0.1:7000"} for node in staged.status["nodes"]]
-    for changes, expected in [
-        ({"nodes": separate}, "All data is safe; any 2 disks may fail"),
-        ({"disks_may_fail": None}, UNKNOWN),
-        ({"shards": staged.shards_with({})}, fragile),
-        ({"heal": {"unreadable": None, "can_lose": None}}, UNKNOWN),
-        ({"shards": staged.shards_with({}, {}, {"is_learner": True})}, fragile),
-        ({"heal": {"awaits_voter": True}}, UNKNOWN),
-        ({"heal": {"can_lose": {"1": 5}}}, "Some data is below full redundancy"),
-        ({"problems": [{"kind": "of_a_later_release", "text": "news"}]}, UNKNOWN),
-        ({"disks_may_fail": 1}, "All data is safe; any 1 disk may fail"),
-    ]:
-        expect(verdict(staged.show(**changes))).to_have_text(expected)
-        expect(mark(staged.console)).to_have_attribute("title", expected)
-
-
-def test_capacity_counts_a_device_once_and_never_an_unknown_disk(staged):
-    for change, expected in [
-        ({}, "6.0 GiB free of 12.0 GiB"),
-        ({"device": "1"}, "1.0 GiB free of 2.0 GiB"),
-        ({"state": "down", "free_bytes": 0}, "unknown"),
-    ]:
-        disks = [disk | {"capacity_bytes": 2 << 30, "free_bytes": 1 << 30} | change for disk in staged.status["disks"]]
-        expect(staged.show(disks=disks).card("Capacity").locator(".key-figure")).to_have_text(expected)
-
-
-def test_every_kind_of_problem_has_a_runbook_that_the_manual_has_too():
-    kinds = re.findall(r'Self::\w+ => "(\w+)"', (CHECKOUT / "src/admin_listener/problems.rs").read_text())
-    source = (WEB / "pages/cluster/runbooks.js").read_text()
-    runbooks = re.findall(r'^  (\w+): \{.*?manual: "(.*?)#(.*?)"', source, re.M | re.S)
-    assert kinds and sorted(kinds) == sorted(kind for kind, _, _ in runbooks)
-    for _, file, section in runbooks:
-        assert f"\n## {section}\n" in (CHECKOUT / "docs/operate" / file).read_text()
-
-
-def test_a_failed_or_hanging_healer_never_hides_the_status(staged):
-    console, held = staged.console, []
-    console.page.route(HEAL, lambda route: route.abort())
-    expect(shown_count(staged.show())).to_have_text("unknown")
-    console.page.route(HEAL, lambda route: held.append(route))
-    expect(verdict(staged.show(disks_may_fail=1))).to_contain_text("any 1 disk")
-    (request,) = held
-    request.fulfill(json=staged.heal)
-    expect(shown_count(console)).to_have_text("0")
-    for request in held[1:]:
-        request.abort()
-
-
-def test_a_hidden_tab_asks_nothing_and_distrusts_its_figures_afterwards(staged):
-    console, page, held = staged.console, staged.console.page, []
-    page.clock.install()
-    page.reload()
-    expect(verdict(console)).to_have_text(SAFE)
-    page.evaluate("Object.defineProperty(document, 'hidden', {value: true, configurable: true}) && 0")
-    staged.show()
-    page.route(STATUS, lambda route: held.append(route))
-    page.clock.run_for(30_000)
-    assert held == []
-    page.evaluate("delete document.hidden; document.dispatchEvent(new Event('visibilitychange'))")
-    expect(verdict(console)).to_have_text(UNKNOWN)
-    expect(mark(console)).to_have_text("State unknown")
-    # The page and the mark share one request.
-    (request,) = wait_until(lambda: page.title() and held, "the status is requested")
-    request.fulfill(json=staged.status)
-    expect(verdict(console)).to_have_text(SAFE)
-
-
-def test_the_cluster_looks_right_when_healthy(staged):
-    staged.console.sees("The metadata works without 1 of the disks that hold it")
-    staged.console.examine("cluster-healthy")
-
-
-def test_the_cluster_looks_right_with_200_disks_a_rebuild_and_an_upgrade(staged):
-    nodes = [
-        {"node": n, "name": f"storage-{n}", "role": "storage", "address": "", "up": n != 11} for n in range(10, 20)
-    ]
-    disks = [staged.status["disks"][0] | {"disk": n + 1, "node": 10 + n // 20, "device": ""} for n in range(200)]
-    problems = [{"kind": "node_down", "text": "node 11 (storage-11) does not answer"}]
-    for disk in disks[20:40]:
-        disk["state"] = "down"
-        problems.append({"kind": "disk_down", "text": f"disk {disk['disk']} on node 11 cannot be reached"})
-    heal = {
-        "nodes": [{"node": n, "zone": f"rack-{n // 5 - 1}"} for n in range(10, 20)],
-        "can_lose": {"1": 1_212_408},
-        "rebuilt_bytes": 1 << 39,
-        "left_bytes": 3 << 39,
-        "bytes_per_second": 870 << 20,
-        "left_seconds": 1_800,
-        "stuck": [{"bucket": "photos", "key": key, "version": None, "reason": "damaged"} for key in AWKWARD_TEXTS],
-    }
-    upgrade = {"release": "0.3.0", "can_roll_back": True}
-    console = staged.show(heal, nodes=nodes, disks=disks, problems=problems, upgrade=upgrade)
-    for text in ["180 of 200 disks", "Zone rack-2", "lists 17 more", "Time left30 min", "0.3.0 is under way"]:
-        console.sees(text)
-    console.sees(AWKWARD_TEXTS[0])
-    console.page.get_by_text("Show each shard").click()
-    expect(console.card("Metadata shards").get_by_role("row")).to_have_count(len(staged.status["shards"]) + 1)
-    expect(tile(console, 21)).to_be_visible()
-    expect(tile(console, 1)).to_be_hidden()
-    console.page.get_by_text("20 active disks").first.click()
-    expect(tile(console, 1)).to_be_visible()
-    console.examine("cluster-large")
 
 
 @pytest.mark.alone

@@ -5,13 +5,14 @@ import re
 from urllib.parse import quote
 
 import pytest
-from botocore import UNSIGNED
 from playwright.sync_api import expect
 
-from harness.accounts import admin_cli, new_account, random_name
+from harness.accounts import admin_cli, random_name
 from harness.console import AWKWARD_TEXTS
+from harness.console_settings import change, delete, enter, finish, settings_of
 from harness.errors import refused
-from harness.identity import allow, code_of, deny, policy, rights_of, tags
+from harness.identity import allow, code_of, deny, policy, tags
+from harness.waiting import wait_until
 from harness.webhook import Webhook, notify, queue
 
 VERSIONED = {"VersioningConfiguration": {"Status": "Enabled"}}
@@ -36,32 +37,6 @@ def other(s3):
     s3.create_bucket(Bucket=(name := random_name("other")))
     s3.put_bucket_versioning(Bucket=name, **VERSIONED)
     return name
-
-
-def enter(console, opener, values):
-    """Opens a form and fills it in. A list is the choice of a select, and a bool that of a check box."""
-    console.click(opener)
-    for label, value in values.items():
-        field = console.field(label)
-        {bool: field.set_checked, list: field.select_option, str: field.fill}[type(value)](value)
-
-
-def finish(console, button):
-    console.click(button)
-    expect(console.page.locator("dialog")).to_have_count(0)
-
-
-def change(console, opener, values, warning=None):
-    enter(console, opener, values)
-    if warning:
-        console.click("Save")
-        console.sees(warning)
-    finish(console, "I understand, save" if warning else "Save")
-
-
-def delete(console, entry):
-    console.click(f"Delete {entry}")
-    finish(console, "Delete")
 
 
 def test_the_settings_page_looks_right_empty_and_full(store, s3, bucket, other, settings):
@@ -183,57 +158,6 @@ def test_saving_warns_of_another_change_and_keeps_both_that_and_the_input(s3, bu
     assert code_of(stored) == "NoSuchTagSet"
 
 
-def test_the_policy_opens_exactly_one_prefix_and_the_block_closes_it(store, s3, bucket, settings):
-    kept = deny(
-        "s3:PutObjectAcl", f"arn:aws:s3:::{bucket}/*", Principal="*", Condition={"Null": {"aws:Referer": "true"}}
-    )
-    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Id": "own", "Statement": kept}))
-    for key in ("a*/file", "ab/file"):
-        s3.put_object(Bucket=bucket, Key=key)
-    console, anybody = settings(), store.s3(signature_version=UNSIGNED)
-    change(console, "Add statement", {"Who": "*", "May": ["list"], "Prefix": "a*/"}, "can make data public")
-    assert [rights_of(anybody, bucket, key) for key in ("a*/file", "ab/file")] == ["r", ""]
-    assert anybody.list_objects_v2(Bucket=bucket, Prefix="a*/")["KeyCount"] == 1
-    console.sees("opens this bucket")
-    change(console, "Edit public access block", {"Limit a public policy to this account": True})
-    assert rights_of(anybody, bucket, "a*/file") == ""
-    console.sees("closed to the public")
-    change(console, "Edit public access block", {"Limit a public policy to this account": False}, "can become public")
-    assert rights_of(anybody, bucket, "a*/file") == "r"
-    delete(console, "statement No. 3")
-    delete(console, "statement No. 2")
-    left = json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"])
-    assert left == {"Version": "2012-10-17", "Id": "own", "Statement": [kept]}
-    guest = new_account(store)
-    change(console, "Add statement", {"Who": guest.account_id, "May": ["write"]})
-    assert rights_of(guest.client(store), bucket, "ab/file") == "rwl"
-
-
-def test_grants_and_ownership_are_changed(store, s3, bucket, settings):
-    console, guest = settings(), new_account(store)
-    change(console, "Add grant", {"Account": guest.email})
-    assert guest.client(store).list_objects_v2(Bucket=bucket)["KeyCount"] == 0
-    change(console, f"Edit grant {guest.display_name}", {"Grantee": ["Everybody"]}, "Everybody may list objects")
-    assert store.s3(signature_version=UNSIGNED).list_objects_v2(Bucket=bucket)["KeyCount"] == 0
-    delete(console, "grant Everybody")
-    assert [grant["Permission"] for grant in s3.get_bucket_acl(Bucket=bucket)["Grants"]] == ["FULL_CONTROL"]
-    for owner, warning in {"BucketOwnerEnforced": None, "ObjectWriter": "ACLs apply again"}.items():
-        change(console, "Edit ownership", {"Owner of objects": [owner]}, warning)
-        assert s3.get_bucket_ownership_controls(Bucket=bucket)["OwnershipControls"]["Rules"] == [
-            {"ObjectOwnership": owner}
-        ]
-
-
-def test_a_refusal_by_the_public_access_block_names_it(s3, bucket, settings):
-    console = settings()
-    change(console, "Edit public access block", {"Refuse new public policies": True})
-    enter(console, "Add statement", {"Who": "*"})
-    console.click("Save")
-    console.click("I understand, save")
-    console.sees("the public access block forbids")
-    assert code_of(s3.get_bucket_policy, Bucket=bucket) == "NoSuchBucketPolicy"
-
-
 def test_cors_and_the_website_are_set_and_routing_rules_stay(s3, bucket, settings):
     routing = [{"Condition": {"KeyPrefixEquals": "old/"}, "Redirect": {"ReplaceKeyPrefixWith": ""}}]
     s3.put_bucket_website(
@@ -281,7 +205,7 @@ def test_the_lifecycle_form_keeps_all_that_it_cannot_show(s3, bucket, settings):
         "Move after (days)": "1",
         "Delete objects after (days)": "2",
         "Delete old versions after (days)": "3",
-        "But keep the newest (versions)": "4",
+        "Old versions to keep": "4",
         "End unfinished uploads after (days)": "5",
     }
     change(console, "Add lifecycle rule", form, "deletes every object in the bucket once it is 2 days old")
@@ -344,28 +268,11 @@ def test_replication_rules_are_added_edited_and_deleted(s3, bucket, other, setti
     change(console, "Edit replication rule b", {"Prefix": "b/", "Copy delete markers": True})
     delete(console, "replication rule rule-1")
     switches = on | {"ExistingObjectReplication": on, "DeleteMarkerReplication": on}
-    destination = {"Bucket": f"arn:aws:s3:::{other}"}
+    switches["SourceSelectionCriteria"] = {"SseKmsEncryptedObjects": on}
+    destination = {"Bucket": f"arn:aws:s3:::{other}", "EncryptionConfiguration": {"ReplicaKmsKeyID": "default"}}
     assert rules() == [{"ID": "b", "Priority": 2, "Filter": {"Prefix": "b/"}, "Destination": destination} | switches]
     delete(console, "replication rule b")
     assert code_of(rules) == "ReplicationConfigurationNotFoundError"
-
-
-def test_a_text_reaches_the_server_as_typed_and_stays_after_a_refusal(s3, bucket, settings):
-    console = settings()
-    for title, code in {"Policy": "MalformedPolicy", "CORS": "MalformedXML"}.items():
-        enter(console, f"Edit as text: {title}", {"Document": AWKWARD_TEXTS[0]})
-        console.click("Save")
-        console.sees(f"{code} · Request id")
-        expect(console.field("Document")).to_have_value(AWKWARD_TEXTS[0])
-        finish(console, "Cancel")
-    text = policy(allow("s3:GetObject", f"arn:aws:s3:::{bucket}/*", Principal={"AWS": ["*"]}))
-    change(console, "Edit as text: Policy", {"Document": text}, "can make data public")
-    assert s3.get_bucket_policy(Bucket=bucket)["Policy"] == text
-    change(console, "Edit as text: Policy", {"Document": ""})
-    assert code_of(s3.get_bucket_policy, Bucket=bucket) == "NoSuchBucketPolicy"
-    console.click("Edit as text: ACL")
-    expect(console.field("Document")).to_have_value(re.compile(r">\n  <Owner>\n    <ID>\w+</ID>\n"))
-    finish(console, "Save")
 
 
 def test_awkward_prefixes_survive_the_form_and_the_text(s3, bucket, settings):
@@ -449,3 +356,37 @@ def test_deleting_needs_the_name_and_an_empty_bucket_and_warns_of_uploads(store,
     expect(console.page).to_have_url(f"{console.url}#/buckets")
     with refused(404):
         s3.head_bucket(Bucket=other)
+
+
+def test_deleting_all_old_versions_asks_first(visit, tenant):
+    tenant.s3.put_bucket_versioning(Bucket=tenant.bucket, **VERSIONED)
+    console = settings_of(visit, tenant)
+    enter(console, "Add lifecycle rule", {"Delete old versions after (days)": "1"})
+    console.click("Save")
+    console.sees("every old version in the bucket for good, 1 day after")
+    assert code_of(tenant.s3.get_bucket_lifecycle_configuration, Bucket=tenant.bucket)
+
+
+def test_emptied_days_do_not_delete_old_versions_at_once(visit, tenant):
+    old = {"NoncurrentDays": 365, "NewerNoncurrentVersions": 2}
+    rule = {"ID": "old", "Status": "Enabled", "Filter": {}, "NoncurrentVersionExpiration": old}
+    tenant.s3.put_bucket_lifecycle_configuration(Bucket=tenant.bucket, LifecycleConfiguration={"Rules": [rule]})
+    console = settings_of(visit, tenant)
+    enter(console, "Edit lifecycle rule old", {"Delete old versions after (days)": ""})
+    console.click("Save")
+    console.sees("for good, at once")
+    [stored] = tenant.s3.get_bucket_lifecycle_configuration(Bucket=tenant.bucket)["Rules"]
+    assert stored["NoncurrentVersionExpiration"] == old
+
+
+def test_a_new_replication_rule_copies_kms_objects_and_says_when_it_does_not(s3, bucket, other, settings):
+    s3.put_bucket_versioning(Bucket=bucket, **VERSIONED)
+    console = settings()
+    change(console, "Add replication rule", {"Destination": other, "Name": "cairn-backup"})
+    console.sees(f"New objects: copy to “{other}”.")
+    s3.put_object(Bucket=bucket, Key="copied", ServerSideEncryption="aws:kms")
+    wait_until(lambda: not code_of(s3.head_object, Bucket=other, Key="copied"), "the copy has arrived")
+    change(console, "Edit replication rule cairn-backup", {"Copy objects with a KMS key (SSE-KMS)": False})
+    console.sees("leave out objects with a KMS key")
+    s3.put_object(Bucket=bucket, Key="left", ServerSideEncryption="aws:kms")
+    assert "ReplicationStatus" not in s3.head_object(Bucket=bucket, Key="left")

@@ -1,7 +1,9 @@
 // The head that the pages of one bucket share.
 
+import { fill, h } from "../lib/dom.js";
 import { href } from "../lib/route.js";
 import { pageHead } from "../ui/layout.js";
+import { exposureMark, readExposure } from "./buckets/exposure.js";
 
 /**
  * @param {string} bucket
@@ -13,5 +15,12 @@ export function bucketHead(bucket, page, actions) {
     { label: "Objects", href: href("objects", { bucket }), current: page === "objects" },
     { label: "Settings", href: href("settings", { bucket }), current: page === "settings" },
   ];
-  return pageHead({ title: bucket, trail: [{ label: "Buckets", href: href("buckets") }], actions, tabs });
+  const marks = h("span");
+  const head = pageHead({ title: bucket, trail: [{ label: "Buckets", href: href("buckets") }], marks, actions, tabs });
+  const renewMark = async () => {
+    const exposure = await readExposure(bucket).catch(() => "unknown");
+    fill(marks, exposure === "public" && exposureMark(exposure));
+  };
+  renewMark();
+  return Object.assign(head, { renewMark });
 }

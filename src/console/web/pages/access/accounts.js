@@ -48,7 +48,10 @@ export function accountCard(account) {
       ["Account id", account.account_id],
       ["Canonical id", h("code", {}, account.canonical_id)],
       ["E-mail address", account.email || "None"],
-      ["Bucket names", account.namespace ? `In the namespace ${account.namespace}` : "Shared with other accounts"],
+      [
+        "Bucket names",
+        account.namespace ? `In the namespace ${account.namespace}` : "Unique among accounts without a namespace",
+      ],
       ["Created", time(account.created)],
     ]),
   );

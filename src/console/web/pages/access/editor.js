@@ -1,12 +1,12 @@
 // The editor of policies, inline policies and trust policies. Only the server judges a document.
 
 import { fill, h } from "../../lib/dom.js";
+import { readable } from "../../lib/json.js";
 import { button } from "../../ui/button.js";
 import { formDialog } from "../../ui/dialog.js";
 import { form, textArea } from "../../ui/form.js";
 import { source } from "../../ui/layout.js";
 import { announce, problem, toast } from "../../ui/notice.js";
-import { readable } from "./documents.js";
 import { controlOf, muted, nameField } from "./parts.js";
 import { POLICY_TEMPLATES, templateFields } from "./templates.js";
 
@@ -27,7 +27,7 @@ export async function documentDialog(identities, { title, purpose, templates = P
   const [name, area] = [nameField(), textArea("Document", { name: "text", rows: 12, hint })];
   const picker = templatePicker(identities, templates, area);
   const typedName = () => controlOf(name).value.trim();
-  const action = async () => create({ name: typedName(), text: controlOf(area).value || (await picker.build()).text });
+  const action = async () => create({ name: typedName(), text: await picker.text() });
   const fields = [purpose && muted(purpose), name, picker.element, area];
   return (await formDialog({ title, submit: title, wide: true, action }, fields)) && typedName();
 }
@@ -43,10 +43,11 @@ export function editor(identities, { stored, text, templates = POLICY_TEMPLATES,
   const rows = Math.min(Math.max(value.split("\n").length + 2, 10), 28);
   const area = textArea("Document", { name: "text", value, rows, required: true, hint: stored.note });
   const theirs = h("div", { class: "stack" });
+  const picker = templatePicker(identities, templates, area);
   let known = text;
   const action = async () => {
     // Neither API has a conditional write, so a change between this read and the write goes unnoticed.
-    const [mine, present] = [controlOf(area).value, await stored.read()];
+    const [mine, present] = [await picker.text(), await stored.read()];
     if (present !== known && present !== mine) {
       known = present;
       fill(theirs, h("h3", {}, "Their version"), source("Their version", readable(present)));
@@ -60,10 +61,9 @@ export function editor(identities, { stored, text, templates = POLICY_TEMPLATES,
     toast("Saved the policy.");
     onSaved?.();
   };
-  const picker = templatePicker(identities, templates, area).element;
   return form(
     { submit: "Save", action },
-    h("details", {}, h("summary", {}, "Start from a template"), picker),
+    h("details", {}, h("summary", {}, "Start from a template"), picker.element),
     area,
     theirs,
   );
@@ -77,10 +77,23 @@ export function editor(identities, { stored, text, templates = POLICY_TEMPLATES,
 function templatePicker(identities, templates, area) {
   const { element, build } = templateFields("Template", identities, templates);
   const outcome = h("div");
+  let isUnused = false;
+  element.oninput = area.oninput = (event) => {
+    isUnused = event.currentTarget === element;
+  };
+  /** Returns the document to save. Refuses if the visitor's last input is not in it. */
+  const text = async () => {
+    const { value } = controlOf(area);
+    if (value && isUnused) {
+      throw new Error("The document lacks your changes to the template. Choose “Use template”, or edit the document.");
+    }
+    return value || (await build()).text;
+  };
   const use = button("Use template", async () => {
     try {
       fill(outcome);
       controlOf(area).value = (await build()).text;
+      isUnused = false;
       announce("The template has replaced the document.");
     } catch (error) {
       fill(outcome, problem(error));
@@ -92,5 +105,5 @@ function templatePicker(identities, templates, area) {
     event.preventDefault();
     use.click();
   };
-  return { element: h("div", { class: "stack access-templates" }, element, outcome, h("div", {}, use)), build };
+  return { element: h("div", { class: "stack access-templates" }, element, outcome, h("div", {}, use)), text };
 }

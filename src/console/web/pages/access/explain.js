@@ -1,10 +1,10 @@
 // Answers "may this user do that?" with the deciding statement.
 
 import { fill, h } from "../../lib/dom.js";
+import { indented } from "../../lib/json.js";
 import { edited, form, input, select, textArea } from "../../ui/form.js";
 import { card, source } from "../../ui/layout.js";
 import { notice } from "../../ui/notice.js";
-import { indented } from "./documents.js";
 import { controlOf, muted, suggesting } from "./parts.js";
 
 /** @import {Values} from "../../ui/form.js" */

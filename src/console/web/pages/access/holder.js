@@ -24,7 +24,8 @@ import { TRUST_TEMPLATES } from "./templates.js";
 
 const LOSSES = {
   user: "The user goes for good, with all its access keys and inline policies.",
-  group: "The group goes for good, with its inline policies. Its members stay, without the group's policies.",
+  group:
+    "The group goes for good, with its inline policies. Its members stay, without the group's policies. Its denials no longer limit them.",
   role: "The role goes for good, with its inline policies. Its sessions end.",
 };
 const MARKS = {
@@ -76,15 +77,20 @@ function summaryCard(identities, holder, details) {
       Boolean(disabled) && ["State", [badge("Disabled", "warning"), " Undo this with mc admin user enable."]],
       kind !== "group" && ["Permissions boundary", boundary ? linkTo(identities, "policy", boundary) : "None"],
       kind === "role" && ["Longest session", longestSession(identities, details)],
-      kind === "role" && ["Mark", [mark ? MARKS[mark] : noMark, markHint]],
+      kind === "role" && ["Cluster rights", [mark ? MARKS[mark] : noMark, markHint]],
     ]),
-    mark && notice("info", "A marked role admits only the users and providers that its trust policy names one by one."),
+    mark &&
+      notice(
+        "info",
+        "A role with cluster rights admits only the users and providers that its trust policy names one by one.",
+      ),
   );
 }
 
 /** @type {(identities: Identities, role: string) => Child} */
 function trustCard(identities, role) {
-  const stored = identities.trust(role);
+  const note = "Saving looks up users by name again. A new user with the name of a deleted one is then trusted.";
+  const stored = { ...identities.trust(role), note };
   return card(
     { title: "Trust policy", text: "Says who may assume the role. A change does not end running sessions." },
     view({ load: stored.read, render: (text) => editor(identities, { stored, text, templates: TRUST_TEMPLATES }) }),
@@ -100,8 +106,7 @@ function longestSession(identities, role) {
     hours = Number(values.hours);
     fill(shown, count(hours, "hour"));
   };
-  const hint = `1 to 12. ${identities.notes.longestSession}`;
-  const field = { name: "hours", type: "number", min: 1, max: 12, step: "any", required: true, hint };
+  const field = { name: "hours", type: "number", min: 1, max: 12, step: "any", required: true, hint: "1 to 12." };
   const change = () =>
     formDialog({ title: "Longest session", submit: "Save", action }, input("Hours", { ...field, value: `${hours}` }));
   return [
@@ -137,7 +142,13 @@ function askToRemove(identities, holder) {
     identities.remove(holder).catch(async (error) => {
       if (!isError(error, "DeleteConflict", "EntityInUse")) throw error;
       await removeWithParts(identities, holder).catch((failure) => {
-        fill(state, notice("info", `The ${kind} may be partly deleted. Delete it again to finish.`));
+        fill(
+          state,
+          notice(
+            "warning",
+            `The ${kind} may be partly deleted, and its denials may no longer apply. Delete it again to finish.`,
+          ),
+        );
         throw failure;
       });
     });
@@ -149,7 +160,10 @@ function askToRemove(identities, holder) {
   return report({ reload: () => go(`access-${kind}s`, { account: identities.account }) }, `Deleted ${name}.`, asked);
 }
 
-/** @type {(identities: Identities, holder: Holder) => Promise<void>} */
+/**
+ * Keys and members go first, so that nobody can use a part of the policies.
+ * @type {(identities: Identities, holder: Holder) => Promise<void>}
+ */
 async function removeWithParts(identities, holder) {
   const { kind, name } = holder;
   if (kind === "user") {

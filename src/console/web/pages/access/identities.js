@@ -31,7 +31,7 @@ import { throughIam } from "./through-iam.js";
  * @typedef {object} Identities
  * @property {string} account as in the URL; empty for the visitor's own
  * @property {boolean} mayChange false for a viewer
- * @property {Record<"explain" | "endSessions" | "longestSession", string>} notes where the two APIs differ
+ * @property {Record<"explain" | "endSessions", string>} notes where the two APIs differ
  * @property {() => Promise<string>} accountId
  * @property {(kind: Kind) => Promise<Details[]>} list
  * @property {(holder: Holder) => Promise<Details>} show

@@ -15,7 +15,7 @@ import { table } from "../../ui/table.js";
 
 export const TITLES = { user: "Users", group: "Groups", role: "Roles", policy: "Policies" };
 /** @type {import("../../ui/table.js").Column<{created: string}>} */
-export const CREATED = { title: "Created", kind: "short", cell: (row) => time(row.created) };
+export const CREATED = { title: "Created", kind: "number", cell: (row) => time(row.created) };
 /** A shorter list needs no filter. */
 const FILTERED_ROWS_MIN = 10;
 
@@ -84,7 +84,7 @@ export function filteredTable(label, rows, columns) {
  * @type {(verb: string, row: {name: string}, action: () => unknown) => HTMLElement}
  */
 export function rowButton(verb, { name }, action) {
-  return button(verb, action, { kind: "quiet", label: `${verb} ${name}` });
+  return button(verb, action, { kind: verb === "Delete" ? "quiet danger" : "quiet", label: `${verb} ${name}` });
 }
 
 /** @type {(noun: string, action: () => unknown) => HTMLElement} */

@@ -2,6 +2,7 @@
 
 import { s3Xml } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
+import { asFolder, bucketArn, CHANGE, keysUnder, PRIVATE_ACL, UPLOAD } from "../../lib/policy.js";
 import { all, text } from "../../lib/xml.js";
 import { edited, input, select } from "../../ui/form.js";
 import { policyText } from "./documents.js";
@@ -18,8 +19,7 @@ import { controlOf, suggesting } from "./parts.js";
 const LOCATE = ["s3:GetBucketLocation", "s3:GetBucketVersioning"];
 const LIST = ["s3:ListBucket", "s3:ListBucketVersions"];
 const READ = ["s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectTagging", "s3:GetObjectVersionTagging"];
-const UPLOAD = ["s3:PutObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"];
-const WRITE = [...READ, ...UPLOAD, "s3:PutObjectTagging", "s3:DeleteObject"];
+const WRITE = [...READ, ...CHANGE];
 const KEYS = ["iam:ListAccessKeys", "iam:CreateAccessKey", "iam:UpdateAccessKey", "iam:DeleteAccessKey"];
 
 /** @type {Record<string, Template>} */
@@ -136,8 +136,7 @@ function ofFolder(title, actions) {
     title,
     asks: ["bucket", "prefix"],
     statements({ bucket, prefix }) {
-      // Without the slash, "team" would also open "team-secrets/". A policy writes a literal * as ${*}.
-      const keys = `${prefix.replace(/\/$/, "").replace(/[*?$]/g, (sign) => `\${${sign}}`)}/*`;
+      const keys = keysUnder(asFolder(prefix));
       return [
         allow("Bucket", LOCATE, bucketArn(bucket)),
         { ...allow("List", LIST, bucketArn(bucket)), Condition: { StringLike: { "s3:prefix": keys } } },
@@ -149,16 +148,8 @@ function ofFolder(title, actions) {
 
 /** @type {(actions: string[], objects: string) => object[]} */
 function onObjects(actions, objects) {
-  // rclone 1.60 sends the ACL `private` with each upload. Without the condition, a writer could publish objects.
-  const Condition = { StringEquals: { "s3:x-amz-acl": "private" } };
-  const acl = { ...allow("PrivateAcl", ["s3:PutObjectAcl"], objects), Condition };
+  const acl = { ...allow("PrivateAcl", PRIVATE_ACL.Action, objects), ...PRIVATE_ACL };
   return [allow("Objects", actions, objects), ...(actions.includes("s3:PutObject") ? [acl] : [])];
-}
-
-/** @param {string} bucket */
-function bucketArn(bucket) {
-  if (/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) return `arn:aws:s3:::${bucket}`;
-  throw new Error("A bucket's name has 3 to 63 small letters, digits, dots and hyphens.");
 }
 
 /** @type {(Sid: string, Action: string[], Resource: string | string[]) => object} */

@@ -2,6 +2,7 @@
 
 import { admin, s3 } from "../../api/services.js";
 import { session } from "../../api/session.js";
+import { statementsOf } from "../../lib/policy.js";
 import { BUILT_IN, builtInText, shortName } from "./documents.js";
 
 /** @import {Holder, Identities, Kind} from "./identities.js" */
@@ -13,7 +14,6 @@ const NOTES = {
     "Considers saved policies, groups, the boundary, and the bucket's policy and ACL. " +
     "Ignores an object's ACL, a session's policy, and whether a key or account is disabled.",
   endSessions: "All its sessions and sign-ins end within 5 seconds.",
-  longestSession: "This also saves the trust policy again, for the users who have its names today.",
 };
 
 /**
@@ -26,8 +26,7 @@ export function throughAdmin(account, inline) {
     admin(operation, { ...scope, ...parameters }).catch(rethrowPlainly);
   const show = (/** @type {Holder} */ { kind, name }) => call(`${kind}/show`, { name });
   /** @type {(name: string, change: object) => Promise<unknown>} */
-  const changeRole = async (name, change) =>
-    call("role/create", { name, path: "/", replace: true, trust: await identities.trust(name).read(), ...change });
+  const changeRole = (name, change) => call("role/create", { name, path: "/", replace: true, ...change });
   /** @type {Identities} */
   const identities = {
     account,
@@ -76,7 +75,7 @@ export function throughAdmin(account, inline) {
       const verdict = await call("policy/explain", { [kind]: name, ...question });
       const [, number, place] =
         verdict.reason.match(/^statement (\d+)(?: \(.*\))? of ((?:the|inline|policy) .*)$/s) ?? [];
-      const pick = (text = "") => text && JSON.stringify([JSON.parse(text).Statement].flat()[number - 1]);
+      const pick = (text = "") => text && JSON.stringify(statementsOf(text)[number - 1]);
       return { ...verdict, statement: place && documentAt(identities, { place, ...question }).then(pick) };
     },
   };

@@ -5,6 +5,7 @@ import { iam } from "../../api/services.js";
 import { sendSignedIn, session } from "../../api/session.js";
 import { all, text } from "../../lib/xml.js";
 import { BUILT_IN, policyText, shortName } from "./documents.js";
+import { strip } from "./strip.js";
 
 /** @import {Query} from "../../lib/route.js" */
 /** @import {Holder, Identities, Kind} from "./identities.js" */
@@ -17,10 +18,9 @@ const NOTES = {
     "Considers only saved policies, groups and the boundary. Ignores a bucket's policy, ACLs, trust and session " +
     "policies, and disabled keys, so a real request may end differently.",
   endSessions: `The inline policy ${REVOCATION} will deny everything to its present sessions. Keep it for 7 days.`,
-  longestSession: "",
 };
 
-/** @returns {Identities} */
+/** @returns {Required<Identities>} */
 export function throughIam() {
   return {
     account: "",
@@ -31,7 +31,7 @@ export function throughIam() {
     show,
     create: (holder, trust) => iam(...about(holder, "Create*", { AssumeRolePolicyDocument: trust })),
     remove: (holder) => iam(...about(holder, "Delete*")),
-    strip,
+    strip: (holder) => strip(throughIam(), holder),
     memberships,
     setMember,
     attached,
@@ -70,16 +70,6 @@ export function throughIam() {
 /** @type {Identities["show"]} */
 async function show(holder) {
   return detailsOf(all(await iam(...about(holder, "Get*")), WORDS[holder.kind])[0]);
-}
-
-/** @param {Holder} holder */
-async function strip(holder) {
-  for (const name of await attached(holder)) await setAttached(holder, name, false);
-  // The revocation goes last, or else ended sessions would get the remaining rights back.
-  const names = (await inlineNames(holder)).sort((a, b) => Number(a === REVOCATION) - Number(b === REVOCATION));
-  for (const name of names) await inline(holder, name).remove();
-  if (holder.kind !== "user") return;
-  for (const group of await memberships(holder)) await setMember({ user: holder.name, group }, false);
 }
 
 /** @type {Identities["memberships"]} */

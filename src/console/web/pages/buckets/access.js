@@ -41,7 +41,7 @@ const PERMISSIONS = {
   WRITE: "write and replace objects",
   READ_ACP: "read the ACL",
   WRITE_ACP: "change the ACL",
-  FULL_CONTROL: "list, write and change the ACL",
+  FULL_CONTROL: "list and write objects, and change the ACL",
 };
 
 /** @type {import("./editor.js").Section} */

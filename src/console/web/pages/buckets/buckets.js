@@ -100,7 +100,11 @@ function filteredList({ buckets, hasMore, figures }, value) {
     hasMore && notice("info", `These are the first ${count(buckets.length)} buckets. Open the others by name.`),
     h("div", { class: "spread bucket-filter" }, filter, total),
     rows,
-    h("p", { class: "hint" }, "Sizes include old versions."),
+    h(
+      "p",
+      { class: "hint" },
+      "Sizes include old versions. In a private bucket, an object's own ACL or a share link can still open that object.",
+    ),
   ];
 }
 

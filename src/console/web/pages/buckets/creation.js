@@ -1,15 +1,13 @@
 // Creates a bucket.
 
 import { s3, s3Xml } from "../../api/services.js";
+import { LOCK_IS_FINAL, NAME_PATTERN, NAME_RULE } from "../../lib/bucket.js";
 import { go } from "../../lib/route.js";
 import { element, text } from "../../lib/xml.js";
 import { formDialog, showDialog } from "../../ui/dialog.js";
 import { check, input } from "../../ui/form.js";
 import { problem, toast } from "../../ui/notice.js";
 import { unlessTransient } from "./exposure.js";
-import { LOCK_IS_FINAL } from "./general.js";
-
-const NAME_RULE = "3 to 63 lowercase letters, digits, hyphens or dots, with a letter or digit at each end";
 
 export async function createBucket() {
   let bucket = "";
@@ -17,7 +15,7 @@ export async function createBucket() {
   let versioningError;
   const action = async (/** @type {import("../../ui/form.js").Values} */ { name, versioning, lock }) => {
     bucket = name.trim();
-    if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) throw new Error(`A name needs ${NAME_RULE}.`);
+    if (!NAME_PATTERN.test(bucket)) throw new Error(`A name needs ${NAME_RULE}.`);
     // In us-east-1, creating one's own bucket again succeeds, and resets its ACL.
     if (await exists(bucket)) throw new Error(`The bucket “${bucket}” exists already. Choose another name.`);
     await s3("PUT", { bucket }, { headers: { "x-amz-bucket-object-lock-enabled": lock && "true" } });

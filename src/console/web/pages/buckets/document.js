@@ -2,6 +2,7 @@
 
 import { isError, xmlOf } from "../../api/http.js";
 import { s3 } from "../../api/services.js";
+import { readable } from "../../lib/json.js";
 
 /**
  * @typedef {object} Stored
@@ -35,10 +36,7 @@ export async function readDocument(bucket, name, signal) {
  */
 export function indented(text) {
   const number = (/** @type {string} */ sign) => sign.charCodeAt(0).toString(16).padStart(4, "0");
-  if (text.trimStart().startsWith("{")) {
-    const lines = text.trim().includes("\n") ? text : JSON.stringify(JSON.parse(text), null, 2);
-    return lines.replace(/[\x7f-\x9f\p{Bidi_Control}]/gu, (sign) => `\\u${number(sign)}`);
-  }
+  if (text.trimStart().startsWith("{")) return readable(text);
   let depth = 0;
   // A line is an element without children, or else a single tag.
   const lines = (text.match(/<\w[^>]*(?<!\/)>[^<]*<\/[^>]*>|<[^?][^>]*>/g) ?? []).map((line) => {

@@ -31,8 +31,13 @@ import { bind } from "./fields.js";
  * @property {"DELETE" | "PUT"} [removal] how S3 removes the document, if at all. PUT sends a blank one.
  * @property {(editor: Editor) => Child} show
  * @property {(text: string) => (string | false)[]} [risks] the visitor must confirm each one that a change adds
- * @property {(error: unknown, bucket: string, sent: Element | string) => Promise<void>} [remedy] mends a refusal,
- *   or throws
+ * @property {(before: string, next: string) => (string | false)[]} [risksOfChange] those that need both documents
+ * @property {Remedy} [remedy]
+ */
+/**
+ * Mends the cause of a refusal, or returns a correction of the document, or throws.
+ * @typedef {(error: unknown, bucket: string, sent: Element | string) => Promise<Correction | undefined>} Remedy
+ * @typedef {(text: string) => string} Correction
  */
 /** @typedef {{bucket: string, setting: Setting, stored: Stored, reload: () => Promise<void>}} Editor */
 
@@ -167,13 +172,18 @@ function editText(editor) {
  */
 export async function save(editor, change) {
   const { bucket, setting } = editor;
+  /** @type {Correction[]} */
+  const corrections = [];
+  /** @type {Change} */
+  const corrected = (stored) => corrections.reduce((next, correct) => correct(textOf(next)), change(stored));
+  const confirmed = new Set();
   for (let known = editor.stored, remedy = setting.remedy; ; ) {
-    const next = change(known);
-    await confirmRisks(setting, known, textOf(next));
+    const next = corrected(known);
+    await confirmRisks(addedRisks(setting, known.text, textOf(next)), confirmed);
     const current = await readDocument(bucket, setting.name);
     if (JSON.stringify([current.text, current.headers]) !== JSON.stringify([known.text, known.headers])) {
       await editor.reload();
-      const isReplaced = textOf(change(current)) === textOf(next);
+      const isReplaced = textOf(corrected(current)) === textOf(next);
       await confirmConflict(indented(current.text) || "The document was removed.", isReplaced);
       known = current;
       continue;
@@ -183,8 +193,9 @@ export async function save(editor, change) {
       break;
     } catch (error) {
       if (!remedy) throw error;
-      await remedy(error, bucket, next);
-      remedy = undefined;
+      const correction = await remedy(error, bucket, next);
+      if (correction) corrections.push(correction);
+      else remedy = undefined;
     }
   }
   await editor.reload();
@@ -209,14 +220,23 @@ function write({ bucket, setting }, document, headers) {
 
 /**
  * @param {Setting} setting
- * @param {Stored} before
+ * @param {string} before
  * @param {string} next
  */
-async function confirmRisks({ risks = () => [] }, before, next) {
-  const accepted = risks(before.text);
-  const added = [...new Set(risks(next))].filter((risk) => risk && !accepted.includes(risk));
+function addedRisks({ risks = () => [], risksOfChange = () => [] }, before, next) {
+  const accepted = risks(before);
+  return [...risks(next).filter((risk) => !accepted.includes(risk)), ...risksOfChange(before, next)];
+}
+
+/**
+ * @param {(string | false)[]} risks
+ * @param {Set<unknown>} confirmed keeps one save from asking twice
+ */
+async function confirmRisks(risks, confirmed) {
+  const added = [...new Set(risks)].filter((risk) => risk && !confirmed.has(risk));
   const notices = added.map((risk) => notice("warning", risk));
   if (added.length > 0) await requireConsent({ title: "Before you save", submit: "I understand, save" }, notices);
+  for (const risk of added) confirmed.add(risk);
 }
 
 /**

@@ -14,7 +14,7 @@ export const PUBLIC_GROUP = /\/global\/(All|Authenticated)Users$/;
 /**
  * Judges by the policy, the bucket's ACL and the public access block. Rejects only if another attempt may succeed.
  * @param {string} bucket
- * @param {AbortSignal} signal
+ * @param {AbortSignal} [signal]
  * @returns {Promise<Exposure>}
  */
 export async function readExposure(bucket, signal) {
@@ -41,7 +41,7 @@ export function exposureMark(exposure) {
 /**
  * Names the public access block as a possible cause of a refusal. S3 says only "Access Denied".
  * @param {"BlockPublicPolicy" | "BlockPublicAcls"} blocker
- * @returns {import("./editor.js").Setting["remedy"]}
+ * @returns {import("./editor.js").Remedy}
  */
 export function mentionBlock(blocker) {
   return async (refusal, bucket) => {

@@ -1,5 +1,6 @@
 // The settings for versioning, lock, encryption and tags.
 
+import { LOCK_IS_FINAL } from "../../lib/bucket.js";
 import { count } from "../../lib/format.js";
 import { element, text } from "../../lib/xml.js";
 import { badge } from "../../ui/layout.js";
@@ -8,7 +9,6 @@ import { blankRoot, documentSection, singleForm } from "./editor.js";
 import { choiceField, has, keepEmpty, numberField, put, switchField, textField, texts } from "./fields.js";
 import { xmlRules } from "./rules.js";
 
-export const LOCK_IS_FINAL = "Object lock can never be turned off, and versioning can then never be suspended.";
 const RETENTION = "Rule/DefaultRetention";
 const ENCRYPTION = "Rule/ApplyServerSideEncryptionByDefault";
 const BLOCKED = "Rule/BlockedEncryptionTypes/EncryptionType";

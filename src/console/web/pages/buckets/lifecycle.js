@@ -33,7 +33,10 @@ export const lifecycle = documentSection({
   name: "lifecycle",
   blank: blankRoot("LifecycleConfiguration"),
   removal: "DELETE",
-  risks: (document) => search(document, "Rule").map(riskOf),
+  risks: (document) =>
+    search(document, "Rule")
+      .filter(coversBucket)
+      .flatMap((rule) => [riskToObjects(rule), riskToOldVersions(rule)]),
   show: xmlRules({
     noun: "lifecycle rule",
     none: "Objects stay until somebody deletes them.",
@@ -56,7 +59,7 @@ export const lifecycle = documentSection({
         fits: (rule) => has(rule, "Expiration/Days") || !has(rule, "Expiration"),
       }),
       numberField("Delete old versions after (days)", "NoncurrentVersionExpiration/NoncurrentDays"),
-      numberField("But keep the newest (versions)", "NoncurrentVersionExpiration/NewerNoncurrentVersions"),
+      numberField("Old versions to keep", "NoncurrentVersionExpiration/NewerNoncurrentVersions"),
       numberField("End unfinished uploads after (days)", "AbortIncompleteMultipartUpload/DaysAfterInitiation", {
         half: false,
       }),
@@ -79,11 +82,26 @@ function when(action) {
 }
 
 /** @param {string} rule */
-function riskOf(rule) {
-  const [due] = search(rule, "Expiration").flatMap((expiration) => search(expiration, "Days|Date"));
+function coversBucket(rule) {
   const isNarrowed =
     search(rule, "Prefix|Tag|ObjectSizeLessThan").some(Boolean) || search(rule, "ObjectSizeGreaterThan").some(Number);
-  if (!due || isNarrowed || search(rule, "Status")[0] === "Disabled") return false;
+  return !isNarrowed && search(rule, "Status")[0] !== "Disabled";
+}
+
+/** @param {string} rule */
+function riskToOldVersions(rule) {
+  const [action] = search(rule, "NoncurrentVersionExpiration");
+  if (!action) return false;
+  const [[days], [kept]] = [search(action, "NoncurrentDays"), search(action, "NewerNoncurrentVersions")];
+  const time = days ? `${count(Number(days), "day")} after it was replaced or deleted` : "at once";
+  const rest = kept ? ` Each object keeps its newest ${count(Number(kept), "old version")}.` : "";
+  return `This rule deletes every old version in the bucket for good, ${time}, existing versions too.${rest}`;
+}
+
+/** @param {string} rule */
+function riskToObjects(rule) {
+  const [due] = search(rule, "Expiration").flatMap((expiration) => search(expiration, "Days|Date"));
+  if (!due) return false;
   const time = Number.isNaN(Number(due))
     ? `from ${due.slice(0, 10)} on`
     : `once it is ${count(Number(due), "day")} old`;

@@ -6,11 +6,11 @@ import { h } from "../../lib/dom.js";
 import { href } from "../../lib/route.js";
 import { text } from "../../lib/xml.js";
 import { badge, source } from "../../ui/layout.js";
-import { messageOf } from "../../ui/notice.js";
+import { messageOf, notice } from "../../ui/notice.js";
 import { readDocument } from "./document.js";
 import { blankRoot, documentSection, requireConsent, singleForm } from "./editor.js";
 import { put, switchField, textField } from "./fields.js";
-import { bucketArn, prefixPattern, withAdded } from "./policy.js";
+import { ownArn, prefixPattern, widenings, withAdded } from "./statements.js";
 
 const [TARGET, PREFIX, KIND] = ["TargetBucket", "TargetPrefix", "LoggingType"].map((name) => `LoggingEnabled/${name}`);
 
@@ -51,6 +51,7 @@ export const logging = documentSection({
  * @param {unknown} refusal
  * @param {string} bucket
  * @param {Element | string} root
+ * @returns {Promise<undefined>}
  */
 async function admitLogs(refusal, bucket, root) {
   if (typeof root === "string") throw refusal;
@@ -62,14 +63,15 @@ async function admitLogs(refusal, bucket, root) {
     Effect: "Allow",
     Principal: { Service: "logging.s3.amazonaws.com" },
     Action: "s3:PutObject",
-    Resource: `${bucketArn(target)}/${prefixPattern(stored, text(root, PREFIX))}`,
-    Condition: { ArnLike: { "aws:SourceArn": bucketArn(bucket) } },
+    Resource: `${ownArn(target)}/${prefixPattern(stored, text(root, PREFIX))}`,
+    Condition: { ArnLike: { "aws:SourceArn": ownArn(bucket) } },
   };
   await requireConsent(
     { title: `Let Cairn write logs to “${target}”?`, submit: "Allow and save" },
     h("p", {}, messageOf(refusal)),
     h("p", {}, "The console can add this statement to the target's policy."),
     source("Statement", JSON.stringify(statement, null, 2)),
+    widenings(stored.text, withAdded(stored, [statement])).map((risk) => risk && notice("warning", risk)),
   );
   const document = withAdded(await readDocument(target, "policy"), [statement]);
   await s3("PUT", { bucket: target, policy: "" }, { document });

@@ -3,12 +3,14 @@
 import { session } from "../../api/session.js";
 import { element, text } from "../../lib/xml.js";
 import { documentSection } from "./editor.js";
-import { has, switchField, textField, texts } from "./fields.js";
+import { has, put, switchField, textField, texts } from "./fields.js";
 import { xmlRules } from "./rules.js";
 import { describeRule, nameField, prefixField, statusField } from "./scope.js";
 
 const MARKERS = "DeleteMarkerReplication/Status";
 const EXISTING = "ExistingObjectReplication/Status";
+const KMS = "SourceSelectionCriteria/SseKmsEncryptedObjects/Status";
+const KMS_KEY = "Destination/EncryptionConfiguration/ReplicaKmsKeyID";
 
 const destinationField = textField("Destination", "Destination/Bucket", {
   required: true,
@@ -29,21 +31,31 @@ export const replication = documentSection({
     none: "Nothing is copied from this bucket.",
     paths: ["Rule"],
     id: "ID",
-    create,
+    create: (root) => setKms(blankRule(root), ["Enabled"]),
     fields: [
       ...[destinationField, nameField, prefixField].map((field) => ({ ...field, fits: isWhole })),
       switchField("Copy existing objects too", EXISTING),
       switchField("Copy delete markers", MARKERS, { fits: (rule) => has(rule, "Filter") }),
+      switchField("Copy objects with a KMS key (SSE-KMS)", KMS, { fits: isWhole, write: setKms }),
+      textField("KMS key of their copies", KMS_KEY, {
+        fits: isWhole,
+        hint: "A key of the destination's owner. Disabling the original's key does not lock a copy with another key.",
+      }),
       statusField,
     ],
     describe(rule) {
       const [, , , region, , bucket] = text(rule, "Destination/Bucket").split(":");
-      return describeRule(rule, [
+      const effects = [
         `copy to “${bucket}”${region && ` in ${region}`}`,
-        text(rule, EXISTING) === "Enabled" && "include existing objects",
+        isWhole(rule) && text(rule, KMS) !== "Enabled" && "leave out objects with a KMS key",
         text(rule, MARKERS) === "Enabled" && "include delete markers",
         !isWhole(rule) && "“cairn admin replication” may have set further prefixes and options",
-      ]);
+      ];
+      return describeRule(
+        rule,
+        effects,
+        text(rule, EXISTING) === "Enabled" ? "New and existing objects" : "New objects",
+      );
     },
   }),
 });
@@ -54,11 +66,22 @@ export const replication = documentSection({
  * @param {Element} rule
  */
 function isWhole(rule) {
-  return !text(rule, "ID").startsWith("cairn-");
+  return !/^cairn-[0-9a-f]{16}$/.test(text(rule, "ID"));
+}
+
+/**
+ * S3 copies objects with a KMS key only if the rule names a key for the copies.
+ * @param {Element} rule
+ * @param {string[]} status
+ */
+function setKms(rule, status) {
+  put(rule, KMS, status);
+  if (!has(rule, KMS_KEY)) put(rule, KMS_KEY, ["default"]);
+  return rule;
 }
 
 /** @param {Element} root */
-function create(root) {
+function blankRule(root) {
   const status = element("Status", "Enabled");
   // All rules must use the same schema, and the older one has no `Filter`.
   if (has(root, "Rule") && !has(root, "Rule/Filter")) return element("Rule", status, element("Prefix"));

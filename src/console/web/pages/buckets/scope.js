@@ -38,10 +38,11 @@ export const prefixField = textField("Prefix", "", {
 /**
  * @param {Element} rule
  * @param {(string | false)[]} effects
+ * @param {string} [subject] if the rule does not cover all objects
  */
-export function describeRule(rule, effects) {
+export function describeRule(rule, effects, subject) {
   const conditions = conditionsOf(rule).join(", ");
-  const objects = conditions ? `Objects ${conditions}` : "All objects";
+  const objects = conditions ? `${subject ?? "Objects"} ${conditions}` : (subject ?? "All objects");
   return {
     name: text(rule, "ID"),
     mark: text(rule, "Status") !== "Enabled" && badge("Off"),

@@ -36,16 +36,16 @@ export function settingsPage(query) {
   if (!bucket) return [pageHead({ title: "Settings" }), missing("The address names no bucket.")];
   // A user may have the right to read a setting, but not the right that HEAD needs.
   const isMissing = (/** @type {unknown} */ error) => isError(error, 400, 404) || unlessTransient(error);
-  return [
-    bucketHead(bucket, "settings"),
-    view({
-      load: (signal) => s3("HEAD", { bucket }, { signal }).then(() => false, isMissing),
-      render: (isGone) =>
-        isGone
-          ? missing("Check the name. Somebody may have deleted the bucket.")
-          : sections(bucket, query.get("section")),
-    }),
-  ];
+  const head = bucketHead(bucket, "settings");
+  const shown = view({
+    load: (signal) => s3("HEAD", { bucket }, { signal }).then(() => false, isMissing),
+    render: (isGone) =>
+      isGone
+        ? missing("Check the name. Somebody may have deleted the bucket.")
+        : sections(bucket, query.get("section")),
+  });
+  shown.addEventListener("reloaded", head.renewMark);
+  return [head, shown];
 }
 
 /** @param {string} text */

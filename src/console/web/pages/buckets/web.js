@@ -23,9 +23,12 @@ export const cors = documentSection({
     id: "ID",
     create: () => element("CORSRule", element("AllowedMethod", "GET")),
     fields: [
-      linesField("Origins", "AllowedOrigin", { required: true, hint: "One a line, such as https://example.org or *." }),
+      linesField("Origins", "AllowedOrigin", {
+        required: true,
+        hint: "One per line, such as https://example.org or *.",
+      }),
       boxesField("Methods", "AllowedMethod", { GET: "GET", HEAD: "HEAD", PUT: "PUT", POST: "POST", DELETE: "DELETE" }),
-      linesField("Allowed headers", "AllowedHeader", { half: true, hint: "One a line, or * for all." }),
+      linesField("Allowed headers", "AllowedHeader", { half: true, hint: "One per line, or * for all." }),
       linesField("Exposed headers", "ExposeHeader", { half: true, hint: "Uploads in parts need ETag." }),
       numberField("Cache time (seconds)", "MaxAgeSeconds"),
     ],

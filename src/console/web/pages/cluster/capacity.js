@@ -11,17 +11,19 @@ export function capacityCard(status) {
   // Each directory reports the size and the free space of its whole file system.
   const distinct = devices({ ...status, disks }).map(([first]) => first);
   const [all, free] = [sum(distinct, "capacity_bytes"), sum(distinct, "free_bytes")];
+  const used = sum(disks, "used_bytes");
+  const other = all === null ? null : Math.max(all - Number(free) - Number(used), 0);
   const away = status.disks.length - disks.length;
   const share = all && free !== null ? (1 - free / all).toFixed(2) : null;
   return card(
     { title: "Capacity" },
     h("p", { class: "key-figure" }, h("strong", {}, size(free)), all !== null && ` free of ${size(all)}`),
     share && h("progress", { value: share, "aria-label": "Used space" }),
-    facts([["Data and parity", size(sum(disks, "used_bytes"))], ...status.pools.map(poolFact)]),
+    facts([["Data and parity", size(used)], ["Other used space", size(other)], ...status.pools.map(poolFact)]),
     h(
       "p",
       { class: "hint" },
-      "Raw space: parity needs a part of it.",
+      "Parity also needs space, so less than this is free for objects.",
       distinct.length < disks.length && " Of several disks on one device, only the first one's size counts.",
       away > 0 && ` The space of ${count(away, "disk")} is unknown, and left out.`,
     ),

@@ -45,7 +45,11 @@ export function clusterPage() {
 function sections(figures, refresh) {
   const { status, heal } = figures;
   return [
-    banner(verdictOf(figures), h("p", {}, tolerances(figures)), problemList(status, refresh)),
+    banner(
+      verdictOf(figures),
+      tolerances(figures).map((text) => h("p", {}, text)),
+      problemList(status, refresh),
+    ),
     status.upgrade && upgradeNotice(status.upgrade),
     h("div", { class: "columns level" }, capacityCard(status), healingCard(figures)),
     heal && stuckCard(heal),

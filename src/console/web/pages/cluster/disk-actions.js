@@ -5,7 +5,7 @@ import { fill, h } from "../../lib/dom.js";
 import { count } from "../../lib/format.js";
 import { confirmDialog, formDialog } from "../../ui/dialog.js";
 import { check } from "../../ui/form.js";
-import { messageOf, toast } from "../../ui/notice.js";
+import { messageOf, notice, toast } from "../../ui/notice.js";
 
 const ACTIONS = {
   Drain: {
@@ -60,5 +60,8 @@ function offerOverride(places, refusal) {
     narrower: "Change to a geometry with fewer fragments",
     lose: `Lose up to ${count(Number(value), "blob")} for good`,
   }[name];
-  if (label) fill(places[name], check(label, { name, value, hint: `The same as ${flag}.` }));
+  if (!label) return;
+  const loss = name === "lose" ? "Objects in these blobs are lost. Try to bring the missing disks back first. " : "";
+  const box = check(label, { name, value, hint: `${loss}The same as ${flag}.` });
+  fill(places[name], loss ? notice("bad", box) : box);
 }

@@ -112,6 +112,11 @@ export function endangeredBlobs(heal) {
   return all === 0 && (heal.awaits_voter || heal.fewest_voters === null) ? null : all;
 }
 
+/** Returns whether the healer's last answer, however old, left a doubt. Only a newer answer ends the doubt. */
+export function healerDoubts() {
+  return healFeed.last !== null && endangeredBlobs(healFeed.last) !== 0;
+}
+
 /**
  * Returns whether a disk cannot be read. The status then has zeros in place of its figures.
  * @param {DiskLine} disk

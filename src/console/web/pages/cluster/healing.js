@@ -2,8 +2,8 @@
 
 import { h } from "../../lib/dom.js";
 import { count, duration, size } from "../../lib/format.js";
-import { card, facts } from "../../ui/layout.js";
-import { messageOf } from "../../ui/notice.js";
+import { badge, card, facts } from "../../ui/layout.js";
+import { messageOf, notice } from "../../ui/notice.js";
 import { table } from "../../ui/table.js";
 import { endangeredBlobs, healFeed, isAway } from "./figures.js";
 import { sentence } from "./runbooks.js";
@@ -38,7 +38,7 @@ export function stuckCard({ stuck }) {
     { title: "Reason", cell: ({ reason }) => reason },
   ]);
   list.classList.add("wide-first");
-  return stuck.length > 0 && card({ title: "Cannot be rebuilt", text }, list);
+  return stuck.length > 0 && card({ title: "Cannot be rebuilt" }, notice("bad", text), list);
 }
 
 /** @param {Heal} heal */
@@ -46,13 +46,13 @@ function progressOf(heal) {
   const [isMoving, all] = [heal.left_bytes > 0, heal.rebuilt_bytes + heal.left_bytes];
   /** @type {[string, string][]} */
   const bySpare = Object.entries(heal.can_lose ?? {}).map(([spare, blobs]) => [
-    `Can lose ${Number(spare) || "no"} more`,
-    count(blobs),
+    `Can lose ${Number(spare) ? count(Number(spare), "more disk") : "no more disks"}`,
+    count(blobs, "blob"),
   ]);
   return [
     isMoving && h("progress", { max: all, value: heal.rebuilt_bytes, "aria-label": "Rebuilt data" }),
     facts([
-      ["Unreadable now", count(heal.unreadable)],
+      ["Unreadable now", heal.unreadable ? badge(count(heal.unreadable, "blob"), "bad") : count(heal.unreadable)],
       ...bySpare,
       isMoving && ["Rebuilt", `${size(heal.rebuilt_bytes)} of ${size(all)}, at ${size(heal.bytes_per_second)}/s`],
       ["Time left", duration(isMoving ? heal.left_seconds : null)],

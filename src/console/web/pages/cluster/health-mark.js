@@ -6,7 +6,7 @@ import { href } from "../../lib/route.js";
 import { sleep, untilVisible } from "../../lib/tasks.js";
 import { icon } from "../../ui/icon.js";
 import { announce } from "../../ui/notice.js";
-import { healFeed, statusFeed } from "./figures.js";
+import { healerDoubts, healFeed, statusFeed } from "./figures.js";
 import { UNKNOWN_VERDICT, verdictOf } from "./verdict.js";
 
 /** Longer than the pause of the page Cluster, so the mark asks nothing while that page is open. */
@@ -40,5 +40,5 @@ async function watch(show) {
 async function ask() {
   const status = await statusFeed.ask();
   // Only the healer knows whether endangered blobs are unreadable.
-  if (status.degraded_blobs) await healFeed.ask();
+  if (status.degraded_blobs || healerDoubts()) await healFeed.ask();
 }

@@ -49,7 +49,7 @@ export function jobsCard(jobs, refresh) {
     columns.push({ title: "Actions", kind: "actions", cell: (job) => buttonsOf(job, refresh) });
   const isIdle = (/** @type {Job} */ job) => job.state === "unused";
   const [used, unused] = [jobs.filter((job) => !isIdle(job)), jobs.filter(isIdle)];
-  const summary = h("summary", {}, `Show ${count(unused.length, "job")} that nothing needs`);
+  const summary = h("summary", {}, count(unused.length, "unused job"));
   const rest = unused.length > 0 && h("details", {}, summary, table("Unused jobs", unused, columns));
   return card({ title: "Jobs" }, table("Jobs", used, columns), rest);
 }

@@ -35,7 +35,11 @@ export function nodesCard({ status, heal }, refresh) {
   const disks = Map.groupBy(status.disks, ({ node }) => node);
   // Zones hardly change, so an old summary is good enough.
   const zoneOf = new Map(healFeed.last?.nodes.map(({ node, zone }) => [node, zone]));
-  const nodes = [...status.nodes].sort((one, other) => Number(disks.has(other.node)) - Number(disks.has(one.node)));
+  const nodes = [...status.nodes].sort(
+    (one, other) =>
+      Number(disks.has(other.node)) - Number(disks.has(one.node)) ||
+      one.name.localeCompare(other.name, "en", { numeric: true }),
+  );
   const unnamed = healFeed.last ? "Without a zone" : "Zone unknown";
   const zones = Map.groupBy(nodes, ({ node }) => (zoneOf.get(node) ? `Zone ${zoneOf.get(node)}` : unnamed));
   const isFolded = status.disks.length > UNFOLDED_DISKS_MAX;

@@ -1,7 +1,7 @@
 // Decides the one sentence about the cluster. It says "safe" only if every figure is known and agrees.
 
 import { count } from "../../lib/format.js";
-import { devices, endangeredBlobs, isAway, membersMayFail } from "./figures.js";
+import { devices, endangeredBlobs, healerDoubts, isAway, membersMayFail } from "./figures.js";
 import { RUNBOOKS } from "./runbooks.js";
 
 /** @typedef {import("./figures.js").Figures} Figures */
@@ -22,18 +22,20 @@ export function verdictOf({ status, heal }) {
   // The healer's summary can be some seconds newer than the status.
   if (endangeredBlobs(heal)) return verdictFor(RUNBOOKS.below_full_redundancy);
   const spare = status.disks_may_fail;
-  if (spare === null || (heal && endangeredBlobs(heal) === null)) return UNKNOWN_VERDICT;
-  if (spare === 0) return intactBut("no disk may fail", "No redundancy");
-  if (membersMayFail(status) < 1) return intactBut("no metadata member may fail", "Fragile metadata");
+  if (spare === null || healerDoubts()) return UNKNOWN_VERDICT;
+  const closed = status.pools.find((pool) => !pool.takes_writes);
+  if (closed) return { tone: "bad", title: `The pool ${closed.class} takes no writes`, short: "Writes refused" };
+  if (spare === 0) return intactBut("one failed disk can lose data", "No redundancy");
+  if (membersMayFail(status) < 1) return intactBut("one failed metadata member stops requests", "Fragile metadata");
   const shared = sharedDevices(status);
   if (shared.length > 0)
-    return intactBut(`${shared.flat().length} disks share ${count(shared.length, "device")}`, "Shared device");
+    return intactBut(`${shared.flat().length} disks share ${count(shared.length, "device")}`, "Disks share a device");
   const [holders, spareHolders] = [membersOnDisks(status), membersMayFail(status)];
   const bound =
     holders && spareHolders < spare ? `, but only ${spareHolders} of the ${holders} that hold metadata` : "";
   return {
     tone: "good",
-    title: `All data is safe; any ${count(spare, "disk")} may fail${bound}`,
+    title: `All data is safe; ${bound ? "" : "any "}${count(spare, "disk")} may fail${bound}`,
     short: "Data is safe",
   };
 }
@@ -58,7 +60,10 @@ export function problemsOf(status) {
  */
 export function tolerances(figures) {
   const shared = sharedDevices(figures.status).length > 0 && "Disks on one device fail together: give each its own.";
-  return [ofObjects(figures), shared, ofMetadata(figures.status)].filter(Boolean).join(" ");
+  const closed =
+    figures.status.pools.some((pool) => !pool.takes_writes) &&
+    "Too few disks of a pool take writes. Add disks, or bring them back.";
+  return [closed, ofObjects(figures), shared, ofMetadata(figures.status)].filter(Boolean);
 }
 
 /** @param {Figures} figures */
@@ -66,7 +71,7 @@ function ofObjects({ status, heal }) {
   if (heal?.unreadable) return "Objects are stored as blobs. Bring the missing disks back before you replace any.";
   if (heal?.can_lose?.[0]) return "One more failed disk can make objects unreadable.";
   if (endangeredBlobs(heal)) return "At the last count, all objects were readable.";
-  if (status.disks_may_fail === null) return "The number of disks that may fail is unknown.";
+  if (status.disks_may_fail === null || healerDoubts()) return "The number of disks that may fail is unknown.";
   if (status.disks_may_fail === 0) return "A failed disk can lose objects.";
   return `Objects survive the loss of ${count(status.disks_may_fail, status.disks.some(isAway) ? "more disk" : "disk")}.`;
 }
@@ -76,8 +81,8 @@ function ofMetadata(status) {
   const spare = membersMayFail(status);
   if (spare < 0) return "A shard of the metadata lacks a working majority.";
   if (spare === 0) return "The metadata stops if one of its working members fails.";
-  const lost = membersOnDisks(status) ? `${spare} of the disks that hold it` : count(spare, "member");
-  return `The metadata works without ${lost}; beyond that, requests fail until it is back or recovered.`;
+  const lost = count(spare, membersOnDisks(status) ? "metadata disk" : "metadata member");
+  return `Requests fail if more than ${lost} ${spare === 1 ? "goes" : "go"} down.`;
 }
 
 /**
