@@ -13,11 +13,13 @@ import { objectPage } from "./pages/objects/object.js";
 import { objectsPage } from "./pages/objects/objects.js";
 import { showSignIn } from "./pages/sign-in.js";
 import { button } from "./ui/button.js";
+import { confirmDialog } from "./ui/dialog.js";
 import { icon } from "./ui/icon.js";
 import { empty, pageHead } from "./ui/layout.js";
 import { messageOf, notice } from "./ui/notice.js";
 import { view } from "./ui/view.js";
 import { uploadPanel } from "./uploads/panel.js";
+import { isUploading } from "./uploads/queue.js";
 
 /** @typedef {(query: URLSearchParams) => import("./lib/dom.js").Child} Page */
 
@@ -94,8 +96,14 @@ function showFrame() {
     byId("visitor"),
     h("p", { title: arn }, h("strong", {}, name), h("span", { class: "hint" }, standing)),
     themeSwitch(),
-    button("", signOut, { kind: "quiet", icon: "leave", label: "Sign out" }),
+    button("", askToSignOut, { kind: "quiet", icon: "leave", label: "Sign out" }),
   );
+}
+
+function askToSignOut() {
+  if (!isUploading()) return signOut();
+  const text = h("p", {}, "Some uploads are unfinished. Signing out stops them.");
+  return confirmDialog({ title: "Sign out?", submit: "Sign out", action: signOut }, text);
 }
 
 function themeSwitch() {

@@ -7,7 +7,16 @@ import pytest
 from playwright.sync_api import expect
 
 from harness.console import AWKWARD_TEXTS, WEB
-from harness.console_objects import downloaded, enable_versioning, fact, object_view, png, shown
+from harness.console_objects import (
+    answer_renames_as_across_shards,
+    downloaded,
+    enable_versioning,
+    fact,
+    object_view,
+    png,
+    shown,
+    transfer,
+)
 from harness.identity import tags
 from harness.tiers import add_tier, fill_bucket, names_in, objects_in, tier_cli, wait_for_counts
 from harness.waiting import wait_until
@@ -30,17 +39,6 @@ def assert_is_photo(s3, bucket, key, body=b"photo"):
     assert {name: found.get(name) for name in SETTINGS} == SETTINGS
     assert found["Body"].read() == body
     assert s3.get_object_tagging(Bucket=bucket, Key=key)["TagSet"] == tags(trip="far north+")
-
-
-def transfer(console, verb, key):
-    console.click(verb)
-    console.field("New key").fill(shown(key))
-    console.click(verb)
-
-
-def answer_renames_as_across_shards(console):
-    answer = {"status": 501, "headers": {"x-amz-request-id": "1"}, "body": "<Error><Code>NotImplemented</Code></Error>"}
-    console.page.route(re.compile("renameObject"), lambda route: route.fulfill(**answer))
 
 
 def test_an_object_looks_right_and_is_shared_for_as_long_as_the_dialog_says(store, s3, bucket, visit):
@@ -79,12 +77,12 @@ def test_the_tag_editor_looks_right_and_keeps_the_old_tags_after_a_refusal(store
     console.click("Remove tag old")
     console.click("Add tag")
     for text in (text for text in AWKWARD_TEXTS if ".." not in text):
-        console.field("Name").last.fill(shown(text))
+        console.field("Key").last.fill(shown(text))
         console.field("Value").last.fill(shown(text))
         console.click("Save")
         console.sees("Request id")
     assert s3.get_object_tagging(**at)["TagSet"] == tags(old="1", team="a")
-    console.field("Name").last.fill("path")
+    console.field("Key").last.fill("path")
     console.field("Value").last.fill("a/../ü")
     console.examine("object-tags")
     console.submit("Save")

@@ -36,7 +36,9 @@ def test_a_folder_looks_right_empty_and_full(store, tenant, visit):
     console.examine("objects-full")
     console.field("Select raw/").check()
     console.field("Select drone.mp4").check()
+    expect(console.button("Delete folder")).to_be_hidden()
     console.click("Delete selected")
+    console.sees("This cannot be undone")
     console.examine("objects-delete")
 
 

@@ -115,8 +115,9 @@ def test_no_hostile_object_runs_in_a_preview_or_at_its_links(store, s3, bucket, 
     for key, (kind, body) in (DOWNLOADED | OPENED).items():
         preview = show(console, s3, bucket, key, Body=body.encode(), ContentType=kind, ContentDisposition="inline")
         expect(preview).to_contain_text("Open PDF" if kind == "application/pdf" else body)
-        for url in console.page.evaluate(MAKE_LINKS, {"bucket": bucket, "key": key}):
-            if key in DOWNLOADED:
+        own, shared = console.page.evaluate(MAKE_LINKS, {"bucket": bucket, "key": key})
+        for url in (own, shared):
+            if key in DOWNLOADED or (url == shared and kind != "image/png"):
                 tab.goto(f"{console.url}web/logo.svg")
                 with tab.expect_download():
                     tab.evaluate("url => { location = url }", url)

@@ -28,6 +28,7 @@ def test_an_old_version_is_shown_downloaded_made_current_and_deleted(store, s3, 
     console = visit(store, object_view(bucket, "hill.png"))
     picture, rows = console.card("Preview").locator("img"), console.card("Versions").locator("tbody tr")
     expect(rows).to_contain_text(["Current", "Old"])
+    expect(rows.first).to_contain_text(re.compile(r"\d\d:\d\d:\d\d"))
     console.sees("Object lock is off")
     assert downloaded(console, f"Download version {old}")[1] == png(30, 20)
     console.click(old)
@@ -55,6 +56,7 @@ def test_a_deleted_object_looks_deleted_and_can_be_brought_back(store, s3, bucke
     old, new = (s3.put_object(Bucket=bucket, Key="plan.md", Body=body)["VersionId"] for body in (b"draft", b"final"))
     console = visit(store, object_view(bucket, "plan.md"))
     console.click("Delete")
+    console.sees("Versioning is on")
     console.submit("Delete")
     console.sees("This bucket is empty")
     assert names_in(s3, bucket) == []

@@ -1,6 +1,7 @@
 """Objects for the tests of the console's pages, and the parts of those pages."""
 
 import io
+import re
 import struct
 import tarfile
 import zlib
@@ -39,6 +40,17 @@ def downloaded(console: Console, button: str) -> tuple[str, bytes]:
     with console.page.expect_download() as download:
         console.click(button)
     return download.value.suggested_filename, Path(download.value.path()).read_bytes()
+
+
+def transfer(console: Console, verb: str, key: str) -> None:
+    console.click(verb)
+    console.field("New key").fill(shown(key))
+    console.click(verb)
+
+
+def answer_renames_as_across_shards(console: Console) -> None:
+    answer = {"status": 501, "headers": {"x-amz-request-id": "1"}, "body": "<Error><Code>NotImplemented</Code></Error>"}
+    console.page.route(re.compile("renameObject"), lambda route: route.fulfill(**answer))
 
 
 def enable_versioning(s3: BaseClient, bucket: str) -> None:

@@ -28,6 +28,7 @@ export const signIns = new EventTarget();
 let current = JSON.parse(localStorage.getItem(STORED) ?? "null");
 /** @type {Promise<unknown> | null} */
 let waiting = null;
+let hasLeft = false;
 
 /** Returns the visitor. Pages exist only after a sign-in. */
 export function session() {
@@ -68,11 +69,21 @@ export async function signIn(credentials) {
 }
 
 export async function signOut() {
+  leave();
   localStorage.removeItem(STORED);
   // Without the proof the cookie opens no page, so a gateway that is away does not prevent this.
   await send("DELETE", "api/session", { silenceSeconds: 3 }).catch(() => {});
   history.replaceState(null, "", location.pathname);
   adopt(null);
+}
+
+/** Makes this tab useless until it reloads, because a reload can be slow, or be stopped. */
+function leave() {
+  hasLeft = true;
+  if (current) current.proof = "";
+  waiting = new Promise(() => {});
+  document.querySelector("main")?.replaceChildren();
+  document.body.style.display = "none";
 }
 
 function untilSignedIn() {
@@ -86,7 +97,8 @@ function untilSignedIn() {
 /** @param {SignIn | null} next */
 function adopt(next) {
   // One person's open forms and uploads must not go on under another's name.
-  if (!next || (current && current.session.arn !== next.session.arn)) {
+  if (hasLeft || !next || (current && current.session.arn !== next.session.arn)) {
+    leave();
     location.reload();
     return;
   }
@@ -95,5 +107,7 @@ function adopt(next) {
   signIns.dispatchEvent(new Event("begun"));
 }
 
+// This listener is the first, so no upload or batch can offer to stay.
+addEventListener("beforeunload", (event) => void (hasLeft && event.stopImmediatePropagation()));
 // All tabs share the cookie, so they share a sign-in.
 addEventListener("storage", (event) => event.key === STORED && adopt(JSON.parse(event.newValue ?? "null")));

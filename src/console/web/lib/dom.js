@@ -61,13 +61,16 @@ export function byId(id) {
  */
 export function keepFocus() {
   const before = document.activeElement;
-  const area = before?.closest("cairn-view");
+  if (!before) return () => {};
+  const area = before.closest("cairn-view");
+  const around = () => (area?.isConnected ? area : document.querySelector("main"));
   const label = (/** @type {Element} */ element) => element.getAttribute("aria-label") ?? element.textContent;
+  const twins = () =>
+    [...(around()?.querySelectorAll(before.localName) ?? [])].filter((one) => label(one) === label(before));
+  const index = twins().indexOf(before);
   return () => {
-    if (!before || before.isConnected || document.activeElement !== document.body) return;
-    const around = area?.isConnected ? area : document.querySelector("main");
-    const twin = [...(around?.querySelectorAll(before.localName) ?? [])].find((one) => label(one) === label(before));
-    /** @type {HTMLElement | null} */ (twin ?? around)?.focus({ preventScroll: true });
+    if (before.isConnected || document.activeElement !== document.body) return;
+    /** @type {HTMLElement | null} */ (twins()[index] ?? around())?.focus({ preventScroll: true });
   };
 }
 

@@ -1,11 +1,13 @@
 // Figures as text. A missing figure is "unknown", never zero.
 
 /** @typedef {number | null | undefined} Figure */
+/** @typedef {string | Figure} Moment */
 
 export const UNKNOWN = "unknown";
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 const NUMBERS = new Intl.NumberFormat("en");
 const TIMES = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "short" });
+const EXACT_TIMES = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 
 /**
  * Returns "1,024", or with a noun "1 disk" and "2 disks".
@@ -36,9 +38,25 @@ export function duration(seconds) {
 
 /**
  * Returns a time in the browser's zone.
- * @param {string | number | null | undefined} moment
+ * @param {Moment} moment
  */
 export function time(moment) {
+  return formatted(moment, TIMES);
+}
+
+/**
+ * Returns a time with its seconds.
+ * @param {Moment} moment
+ */
+export function exactTime(moment) {
+  return formatted(moment, EXACT_TIMES);
+}
+
+/**
+ * @param {Moment} moment
+ * @param {Intl.DateTimeFormat} format
+ */
+function formatted(moment, format) {
   const date = new Date(moment ?? Number.NaN);
-  return Number.isNaN(date.getTime()) ? UNKNOWN : TIMES.format(date);
+  return Number.isNaN(date.getTime()) ? UNKNOWN : format.format(date);
 }

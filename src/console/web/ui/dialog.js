@@ -32,6 +32,18 @@ export function showDialog({ title, wide }, ...content) {
 }
 
 /**
+ * Closes a dialog when the visitor leaves its page, because it would seem to be about the next one.
+ * @param {HTMLDialogElement} dialog
+ * @param {() => unknown} [isBusy] keeps it open
+ */
+export function closeWithPage(dialog, isBusy) {
+  const { hash } = location;
+  const close = () => location.hash !== hash && !isBusy?.() && dialog.close();
+  addEventListener("hashchange", close);
+  dialog.addEventListener("close", () => removeEventListener("hashchange", close));
+}
+
+/**
  * Asks in a dialog, which stays open until `action` succeeds. Resolves to false if the visitor cancels.
  * @param {Head & Parameters<typeof form>[0]} parts
  * @param {Child[]} fields
@@ -51,6 +63,7 @@ export async function formDialog(parts, ...fields) {
   };
   const cancel = h("button", { type: "button", class: "button", onclick: () => dialog.close() }, "Cancel");
   const dialog = showDialog(parts, form({ ...parts, action, buttons: [parts.buttons, cancel] }, fields));
+  closeWithPage(dialog, () => running);
   if (parts.danger && !dialog.querySelector("input, select, textarea")) cancel.focus();
   await new Promise((resolve) => dialog.addEventListener("close", resolve));
   // Closing the dialog does not stop a request, so the caller still learns of its outcome.

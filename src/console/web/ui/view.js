@@ -7,6 +7,7 @@ import { duration } from "../lib/format.js";
 import { untilVisible } from "../lib/tasks.js";
 import { button } from "./button.js";
 import { messageOf, notice, problem } from "./notice.js";
+import { keepPages } from "./table.js";
 
 /**
  * @template Data
@@ -78,7 +79,8 @@ export class View extends HTMLElement {
   #show(data) {
     const restoreFocus = keepFocus();
     const next = h("div", {}, this.#plan.render(data));
-    // Unchanged figures leave the selection, the open page of a table and a screen reader's place alone.
+    keepPages(this.#content, next);
+    // Unchanged figures leave the selection and a screen reader's place alone.
     const shownData = this.#plan.everySeconds ? next.outerHTML : "";
     if (!this.#loaded || !shownData || shownData !== this.#shownData) {
       const wasOpen = [...this.#content.querySelectorAll("details")].map((details) => details.open);

@@ -103,6 +103,7 @@ class Panel {
     setText(this.#figures, figures);
     setText(this.#question, conflicts ? question : "");
     this.#bar.value = share;
+    this.#bar.classList.toggle("bad", groups.failed.files > 0);
     for (const [part, condition] of this.#conditions) part.hidden = !condition();
     updateRows(this.#list);
     restoreFocus();

@@ -19,7 +19,7 @@ import { Transfer } from "./transfer.js";
  * @property {State} state
  * @property {number} sentBytes
  * @property {unknown} [error] the reason for a delay, for a failure, or for parts that stay after cancelling
- * @property {boolean} [wasSentInFull] set by cancelling, which may then have come too late
+ * @property {boolean} [mayBeStored] set by cancelling, which may then have come too late
  * @property {AbortController} [stop]
  * @property {Promise<void>} [running]
  */
@@ -117,7 +117,9 @@ export function retry(chosen) {
 /** @param {Upload[]} chosen */
 export function cancel(chosen) {
   change(chosen, ["conflict", "failed", "sending", "paused", "waiting"], (upload) => {
-    upload.wasSentInFull = upload.state !== "conflict" && upload.sentBytes >= Math.max(upload.transfer.file.size, 1);
+    const { state, sentBytes, transfer } = upload;
+    const isSent = sentBytes >= transfer.file.size && (sentBytes > 0 || state === "sending");
+    upload.mayBeStored = transfer.isInDoubt || (isSent && state !== "conflict");
     discard(upload, "cancelled");
   });
 }
@@ -151,6 +153,10 @@ export function setAll(state) {
   for (const batch of growing) if (batch.state !== "cancelled") batch.state = state;
   const command = { waiting: resume, paused: pause, cancelled: cancel }[state];
   command([...unfinished.values()]);
+}
+
+export function isUploading() {
+  return unfinished.size + growing.size > groups.failed.files;
 }
 
 export function clearFinished() {
@@ -263,5 +269,5 @@ function tally(upload, sign) {
 }
 
 addEventListener("beforeunload", (event) => {
-  if (unfinished.size + growing.size > groups.failed.files) event.preventDefault();
+  if (isUploading()) event.preventDefault();
 });

@@ -66,7 +66,7 @@ export function setText(element, text) {
 }
 
 /** @param {Upload} upload */
-export function statusOf({ state, transfer, sentBytes, error, wasSentInFull }) {
+export function statusOf({ state, transfer, sentBytes, error, mayBeStored }) {
   const whole = size(transfer.file.size);
   const leftovers = error ? ` · Its parts still take up space: ${sentence(error)}` : "";
   switch (state) {
@@ -85,7 +85,7 @@ export function statusOf({ state, transfer, sentBytes, error, wasSentInFull }) {
     case "skipped":
       return `Skipped${leftovers}`;
     case "cancelled":
-      return `Cancelled${wasSentInFull ? " after its last byte, so the file may be stored" : ""}${leftovers}`;
+      return `Cancelled${mayBeStored ? ", but the file may be stored" : ""}${leftovers}`;
   }
 }
 

@@ -1,36 +1,43 @@
 // Deletes an object, a version, a selection or a folder, after a question.
 
-import { errorOf, isError, xmlOf } from "../../api/http.js";
-import { s3 } from "../../api/services.js";
-import { h } from "../../lib/dom.js";
+import { isError } from "../../api/http.js";
+import { s3Xml } from "../../api/services.js";
+import { fill, h } from "../../lib/dom.js";
 import { count } from "../../lib/format.js";
-import { all, element, text } from "../../lib/xml.js";
+import { text } from "../../lib/xml.js";
 import { confirmDialog } from "../../ui/dialog.js";
 import { check } from "../../ui/form.js";
-import { messageOf, toast } from "../../ui/notice.js";
+import { messageOf, notice, toast } from "../../ui/notice.js";
 import { Batch } from "./batch.js";
 import { nameOf } from "./keys.js";
+import { removeEntry, removePage } from "./removal.js";
 
 /** @typedef {import("./listing.js").Entry} Entry */
 
 const KEYS_PER_REQUEST = 500;
 const NAMED_ENTRIES_MAX = 5;
-/** XML cannot hold most of these characters, and parsers change the others. */
-const UNFIT_FOR_XML = /[\p{Cc}\u2028\ufffe\uffff]/u;
-const FINAL_UNLESS_VERSIONED = "You can undo this only if the bucket's versioning is on.";
+/** @type {Record<string, string>} by the state of the bucket's versioning */
+const FINALITY = {
+  "": "This cannot be undone, because the bucket's versioning is off.",
+  Enabled: "Versioning is on, so you can undo this while the versions remain.",
+  Suspended: "Versioning is suspended. Anything written while it was not on is lost for good.",
+};
+const OLDER_RETURNS =
+  "You have selected a current version or delete marker. The newest remaining version takes its place, " +
+  "so old or deleted content can come back.";
 
 /**
  * Resolves to whether the object or the version was deleted.
- * @param {import("./stored.js").Place} place
+ * @param {string} bucket
+ * @param {Entry} entry
  */
-export function deleteOne(place) {
-  const [name, { versionId }] = [nameOf(place.key), place];
-  const action = () => s3("DELETE", place).then(() => toast(versionId ? "Deleted the version" : `Deleted ${name}`));
-  if (!versionId) {
-    return confirmDialog({ title: `Delete ${name}?`, submit: "Delete", action }, h("p", {}, FINAL_UNLESS_VERSIONED));
-  }
+export function deleteOne(bucket, entry) {
+  const { key, versionId } = entry;
+  const action = () =>
+    removeEntry(bucket, entry).then(() => toast(`Deleted ${versionId ? "the version" : nameOf(key)}`));
+  if (!versionId) return confirmDialog({ title: `Delete ${key}?`, submit: "Delete", action }, finality(bucket));
   return confirmDialog(
-    { title: `Delete this version of ${name}?`, submit: "Delete for good", action },
+    { title: `Delete this version of ${key}?`, submit: "Delete for good", action },
     h("code", {}, versionId),
     h("p", {}, "This cannot be undone. The newest of the remaining versions is then the current one."),
   );
@@ -47,10 +54,10 @@ export async function deleteEntries(bucket, entries) {
   if (!answer) return null;
   const isComplete = await new Batch("Deleted").run("Deleting", async (batch) => {
     const files = entries.filter(({ kind }) => kind !== "folder");
-    while (files.length > 0) await deletePage(batch, bucket, files.splice(0, KEYS_PER_REQUEST));
+    while (files.length > 0) await removePage(batch, bucket, files.splice(0, KEYS_PER_REQUEST));
     for (const { key } of entries.filter(({ kind }) => kind === "folder")) {
       try {
-        for await (const page of batch.pages({ bucket, prefix: key, ...answer })) await deletePage(batch, bucket, page);
+        for await (const page of batch.pages({ bucket, prefix: key, ...answer })) await removePage(batch, bucket, page);
       } catch (error) {
         if (!isError(error, 403) || entries.length === 1) throw error;
         batch.noteRefusal({ key, reason: messageOf(error) });
@@ -87,10 +94,11 @@ async function ask(bucket, entries) {
     !isBucket && h("ul", {}, named, unnamed > 0 && h("li", {}, `${count(unnamed)} more`)),
     // With the focus on the check box, a second Enter would confirm.
     h(
-      "p",
+      "div",
       { tabindex: -1, autofocus: !isBucket },
-      hasVersions ? "The selected versions cannot be brought back." : FINAL_UNLESS_VERSIONED,
+      hasVersions ? "The selected versions cannot be brought back." : finality(bucket),
     ),
+    entries.some(({ versionId, isOld }) => versionId && !isOld) && notice("warning", OLDER_RETURNS),
     hasFolders &&
       check("Delete all versions too", {
         name: "versions",
@@ -101,26 +109,14 @@ async function ask(bucket, entries) {
 }
 
 /**
- * @param {Batch} batch
+ * Says whether an ordinary delete can be undone. The first words stay if the bucket's versioning cannot be read.
  * @param {string} bucket
- * @param {Entry[]} entries
  */
-async function deletePage(batch, bucket, entries) {
-  const unfit = entries.filter(({ key }) => UNFIT_FOR_XML.test(key));
-  await batch.each(unfit, ({ key, versionId }) => batch.persist(() => s3("DELETE", { bucket, key, versionId })));
-  const objects = entries
-    .filter((entry) => !unfit.includes(entry))
-    .map(({ key, versionId }) =>
-      element("Object", element("Key", key), !!versionId && element("VersionId", versionId)),
-    );
-  if (objects.length === 0) return;
-  const document = element("Delete", objects);
-  const answer = await batch.persist(() => s3("POST", { bucket, delete: "" }, { document }));
-  const [result, requestId] = [xmlOf(answer)?.documentElement, answer.getResponseHeader("x-amz-request-id")];
-  if (result?.localName !== "DeleteResult") throw errorOf(answer);
-  batch.noteDone(all(result, "Deleted").length);
-  for (const error of all(result, "Error")) {
-    const [key, versionId, reason] = ["Key", "VersionId", "Message"].map((name) => text(error, name));
-    batch.noteRefusal({ key, versionId, reason, requestId });
-  }
+function finality(bucket) {
+  const words = h("p", { "aria-live": "polite" }, "You can undo this only if the bucket's versioning is on.");
+  s3Xml("GET", { bucket, versioning: "" }).then(
+    (state) => fill(words, FINALITY[text(state, "Status")]),
+    () => {},
+  );
+  return words;
 }

@@ -1,7 +1,7 @@
 // The rows of a folder, and the selection among them.
 
 import { fill, h } from "../../lib/dom.js";
-import { count, size, time } from "../../lib/format.js";
+import { count, exactTime, size, time } from "../../lib/format.js";
 import { href } from "../../lib/route.js";
 import { button } from "../../ui/button.js";
 import { icon } from "../../ui/icon.js";
@@ -86,10 +86,10 @@ function cellsOf({ bucket, prefix, withVersions }, entry, box) {
       versionId && versionBadge(entry),
     ],
     size: kind === "object" && size(entry.size),
-    time: kind !== "folder" && time(entry.modified),
+    time: kind !== "folder" && (withVersions ? exactTime : time)(entry.modified),
     tools: kind === "object" && [
       button("", () => download(place), { kind: "quiet", icon: "download", label: `Download ${name}` }),
-      button("", () => share(place), { kind: "quiet", icon: "link", label: `Share ${name}` }),
+      button("", () => share(place, entry.etag), { kind: "quiet", icon: "link", label: `Share ${name}` }),
     ],
   });
 }

@@ -10,6 +10,7 @@ import { compareKeys, justBefore } from "./keys.js";
  * @property {string} key
  * @property {string} [versionId]
  * @property {boolean} [isOld]
+ * @property {string} [etag]
  * @property {number} [size]
  * @property {string} [modified]
  */
@@ -22,7 +23,7 @@ const HELD_ENTRIES_MAX = 10_000;
 /** @type {Record<string, Entry["kind"]>} */
 const KINDS = { CommonPrefixes: "folder", Contents: "object", Version: "object", DeleteMarker: "marker" };
 
-/** @param {Entry} entry */
+/** @param {{key: string, versionId?: string}} entry */
 export function idOf({ key, versionId = "" }) {
   return `${versionId} ${key}`;
 }
@@ -59,6 +60,7 @@ function entryOf(listed) {
     key: decodeURIComponent(text(listed, "Key")),
     versionId: text(listed, "VersionId") || undefined,
     isOld: text(listed, "IsLatest") === "false",
+    etag: text(listed, "ETag") || undefined,
     size: Number(text(listed, "Size")),
     modified: text(listed, "LastModified"),
   };

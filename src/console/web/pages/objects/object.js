@@ -11,6 +11,7 @@ import { deleteOne } from "./delete.js";
 import { detailsCard, metadataCard } from "./details.js";
 import { download } from "./download.js";
 import { folderOf, nameOf, parentOf, trailTo } from "./keys.js";
+import { readPage } from "./listing.js";
 import { lockCard } from "./lock.js";
 import { incompleteAddress } from "./objects.js";
 import { previewCard } from "./preview.js";
@@ -21,6 +22,7 @@ import { makeCurrent, transferObject } from "./transfer-dialogs.js";
 import { versionsCard } from "./versions.js";
 
 /** @typedef {import("./stored.js").Place} Place */
+/** @typedef {import("./listing.js").Entry} Entry */
 
 /** @param {URLSearchParams} query */
 export function objectPage(query) {
@@ -31,9 +33,8 @@ export function objectPage(query) {
   /** @type {import("../../ui/view.js").View} */
   const shown = view({
     load: (signal) => load(place, signal),
-    render: ({ head, error }) => {
-      // An object with a customer's key (SSE-C) cannot be read here, but it can be deleted.
-      fill(actions, head && readerActions(place), (head || isError(error, "InvalidRequest")) && deleteButton(place));
+    render: ({ head, entry, error }) => {
+      fill(actions, head && readerActions(place, head.etag), entry && deleteButton(bucket, entry));
       return head ? cards(place, head, () => shown.reload()) : [unreadable(place, error), versionsCard(place)];
     },
   });
@@ -44,20 +45,36 @@ export function objectPage(query) {
 /**
  * @param {Place} place
  * @param {AbortSignal} signal
+ * @returns {Promise<{head?: import("./stored.js").Head, entry?: Entry, error?: unknown}>}
  */
 async function load(place, signal) {
   try {
     // The checksums of an encrypted object need its KMS key. The other headers do not.
     const withChecksums = readHead(place, { headers: { "x-amz-checksum-mode": "ENABLED" }, signal });
-    return {
-      head: await withChecksums.catch((error) =>
-        isError(error, 400, 403) ? readHead(place, { signal }) : Promise.reject(error),
-      ),
-    };
+    const head = await withChecksums.catch((error) =>
+      isError(error, 400, 403) ? readHead(place, { signal }) : Promise.reject(error),
+    );
+    const seen = { etag: head.etag, size: Number(head["content-length"]), modified: head["last-modified"] };
+    return { head, entry: { kind: "object", ...place, ...seen } };
   } catch (error) {
-    if (isError(error, "NoSuchKey", "NoSuchVersion", "InvalidRequest", 405)) return { error };
+    if (isError(error, "InvalidRequest")) return { error, entry: await sealedEntry(place, signal) };
+    if (isError(error, "NoSuchKey", "NoSuchVersion", 405)) return { error };
     throw error;
   }
+}
+
+/**
+ * An object with a customer's key (SSE-C) can be deleted here, but only a listing describes it.
+ * @param {Place} place
+ * @param {AbortSignal} signal
+ * @returns {Promise<Entry>}
+ */
+async function sealedEntry({ bucket, key, versionId }, signal) {
+  const page = await readPage({ bucket, prefix: key, withVersions: !!versionId }, {}, signal).catch((error) =>
+    isError(error, 403) ? null : Promise.reject(error),
+  );
+  const listed = page?.entries.find((entry) => entry.key === key && entry.versionId === versionId);
+  return listed ?? { kind: "object", key, versionId };
 }
 
 /**
@@ -106,22 +123,28 @@ function unreadable({ bucket, key, versionId }, error) {
   });
 }
 
-/** @param {Place} place */
-function readerActions(place) {
+/**
+ * @param {Place} place
+ * @param {string} [etag]
+ */
+function readerActions(place, etag) {
   return [
     button("Download", () => download(place), { kind: "primary", icon: "download" }),
-    button("Share", () => share(place), { icon: "link" }),
+    button("Share", () => share(place, etag), { icon: "link" }),
     place.versionId
-      ? button("Make current", () => makeCurrent(place), { icon: "clock" })
-      : button("Rename", () => transferObject("Rename", place), { icon: "edit" }),
-    button("Copy", () => transferObject("Copy", place), { icon: "copy" }),
+      ? button("Make current", () => makeCurrent(place, etag), { icon: "clock" })
+      : button("Rename", () => transferObject("Rename", place, etag), { icon: "edit" }),
+    button("Copy", () => transferObject("Copy", place, etag), { icon: "copy" }),
   ];
 }
 
-/** @param {Place} place */
-function deleteButton(place) {
-  const { bucket, key, versionId } = place;
+/**
+ * @param {string} bucket
+ * @param {Entry} entry
+ */
+function deleteButton(bucket, entry) {
+  const { key, versionId } = entry;
   const leave = () => (versionId ? go("object", { bucket, key }) : go("objects", { bucket, prefix: folderOf(key) }));
-  const remove = async () => (await deleteOne(place)) && leave();
+  const remove = async () => (await deleteOne(bucket, entry)) && leave();
   return button(versionId ? "Delete version" : "Delete", remove, { kind: "danger", icon: "trash" });
 }

@@ -36,7 +36,7 @@ export function objectsPage(query) {
   trail[trail.length - 1].current = true;
   const start = h("a", { href: href("objects", { ...address, from: "" }) }, "List from the start");
   // Beside a search's results, "Delete folder" would seem to mean only them.
-  const tools = prefix === folder.prefix && !from && h("div", { class: "row" }, folderActions(address));
+  const tools = prefix === folder.prefix && !from && h("div", { class: "row folder-actions" }, folderActions(address));
   return [
     bucketHead(bucket, "objects", uploadButtons(folder)),
     dropArea(
@@ -166,6 +166,6 @@ function folderActions({ bucket, prefix, versions }) {
     button("Download ZIP", () => downloadFolder(folder), { kind, icon: "download" }),
     prefix && button("Rename folder", () => transferFolder("Rename", folder), { kind, icon: "edit" }),
     prefix && button("Copy folder", () => transferFolder("Copy", folder), { kind, icon: "copy" }),
-    button(prefix ? "Delete folder" : "Empty bucket", remove, { kind, icon: "trash" }),
+    button(prefix ? "Delete folder" : "Empty bucket", remove, { kind: "quiet danger", icon: "trash" }),
   ];
 }

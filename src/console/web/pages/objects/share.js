@@ -1,14 +1,14 @@
 // The dialog that makes a link for other people.
 
+import { isError } from "../../api/http.js";
 import { link } from "../../api/services.js";
 import { fill, h } from "../../lib/dom.js";
 import { time } from "../../lib/format.js";
 import { copyButton } from "../../ui/button.js";
-import { showDialog } from "../../ui/dialog.js";
+import { closeWithPage, showDialog } from "../../ui/dialog.js";
 import { form, input, select } from "../../ui/form.js";
 import { notice } from "../../ui/notice.js";
-import { nameOf } from "./keys.js";
-import { linked } from "./stored.js";
+import { CHANGED, linked } from "./stored.js";
 
 const LIVES = {
   600: "10 minutes",
@@ -20,10 +20,15 @@ const LIVES = {
 };
 const LOOPBACK = /^((.*\.)?localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
 
-/** @param {import("./stored.js").Place} place */
-export function share(place) {
+/**
+ * @param {import("./stored.js").Place} place
+ * @param {string} [etag] of the object that the visitor has seen
+ */
+export function share(place, etag) {
   const action = async (/** @type {import("../../ui/form.js").Values} */ { seconds }) => {
-    const made = await link("share", { ...linked(place), seconds: Number(seconds) });
+    const made = await link("share", { ...linked(place), etag, seconds: Number(seconds) }).catch((error) => {
+      throw isError(error, 412) ? new Error(CHANGED) : error;
+    });
     fill(step, outcome(made)).querySelector("input")?.focus();
   };
   const life = select("Valid for", { name: "seconds", value: "86400" }, Object.entries(LIVES));
@@ -31,7 +36,7 @@ export function share(place) {
   const terms =
     "Anyone with the link can read this version, even after you sign out. In a bucket with versions, the link outlasts " +
     "an ordinary delete. It ends early if the version is deleted for good, or if you lose the right to read it.";
-  showDialog({ title: `Share ${nameOf(place.key)}` }, h("p", { class: "muted" }, terms), step);
+  closeWithPage(showDialog({ title: `Share ${place.key}` }, h("p", { class: "muted" }, terms), step));
 }
 
 /** @param {{url: string, expires?: string}} made */

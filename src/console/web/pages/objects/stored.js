@@ -6,6 +6,8 @@ import { s3 } from "../../api/services.js";
 /** @typedef {{bucket: string, key: string, versionId?: string}} Place without an id, the current version */
 /** @typedef {Record<string, string | undefined>} Head headers by their names in lower case */
 
+export const CHANGED = "Somebody has changed this object meanwhile. Reload the page to see it.";
+
 /**
  * @param {Place} place
  * @param {import("../../api/http.js").Options} [options]

@@ -45,7 +45,7 @@ async function editTags(place) {
     const row = h(
       "div",
       { class: "object-tag" },
-      input("Name", { name: "name", value: editable(name) }),
+      input("Key", { name: "name", value: editable(name) }),
       input("Value", { name: "value", value: editable(value) }),
       button("", remove, { icon: "trash", label: `Remove tag ${name}` }),
     );

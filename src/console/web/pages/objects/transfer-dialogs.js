@@ -1,6 +1,5 @@
 // The dialogs that copy or rename an object or a folder, and that make an old version the current one.
 
-import { s3 } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { go } from "../../lib/route.js";
 import { confirmDialog, formDialog } from "../../ui/dialog.js";
@@ -8,21 +7,28 @@ import { check, editable, edited, input } from "../../ui/form.js";
 import { toast } from "../../ui/notice.js";
 import { Batch } from "./batch.js";
 import { checkKey, nameOf, typedFolder } from "./keys.js";
+import { removeEntry } from "./removal.js";
 import { copyObject, KeyTaken, renameObject } from "./transfer.js";
 
 /** @typedef {import("../../ui/form.js").Values} Values */
 
-const KEPT = "Metadata, tags, class and encryption are kept.";
+const KEPT = "Metadata, tags and class are kept, and encryption is never weakened.";
 const WAYS = {
   Copy: { run: copyObject, doing: "Copying", done: "Copied", hint: `${KEPT} ACLs and locks are not copied.` },
-  Rename: { run: renameObject, doing: "Renaming", done: "Renamed", hint: `${KEPT} Old versions keep the old key.` },
+  Rename: {
+    run: renameObject,
+    doing: "Renaming",
+    done: "Renamed",
+    hint: `${KEPT} Old versions keep the old key. An ACL is lost if the new key is in another metadata shard.`,
+  },
 };
 
 /**
  * @param {keyof typeof WAYS} verb
  * @param {import("./stored.js").Place} from
+ * @param {string} [etag] of the object that the visitor has seen
  */
-export async function transferObject(verb, from) {
+export async function transferObject(verb, from, etag) {
   const { run, done, hint } = WAYS[verb];
   const { bar, onProgress } = progressBar();
   const action = async (/** @type {Values} */ values) => {
@@ -30,15 +36,15 @@ export async function transferObject(verb, from) {
     if (to.key.endsWith("/")) to.key += nameOf(from.key);
     checkKey(to.key);
     if (to.bucket === from.bucket && to.key === from.key) throw new Error("The new key is the same as the old one.");
-    await run({ from, to, onProgress, mayReplace: false }).catch(async (error) => {
+    await run({ from, to, etag, onProgress, mayReplace: false }).catch(async (error) => {
       if (!(error instanceof KeyTaken && (await askToReplace(to.key)))) throw error;
-      await run({ from, to, onProgress, mayReplace: true });
+      await run({ from, to, etag, onProgress, mayReplace: true });
     });
     toast(`${done} ${nameOf(from.key)}`);
     if (bar.isConnected) go("object", to);
   };
   await formDialog(
-    { title: `${verb} ${nameOf(from.key)}`, submit: verb, action },
+    { title: `${verb} ${from.key}`, submit: verb, action },
     verb === "Copy" && input("Bucket", { name: "bucket", value: from.bucket, required: true }),
     input("New key", { name: "key", value: editable(from.key), required: true, autofocus: true, hint }),
     bar,
@@ -64,7 +70,7 @@ export async function transferFolder(verb, from) {
     refuseInside(target.prefix);
   };
   const isConfirmed = await formDialog(
-    { title: `${verb} ${nameOf(prefix)}`, submit: verb, action },
+    { title: `${verb} ${prefix}`, submit: verb, action },
     h("p", {}, "This tab works through the objects one by one. Keep it open until the end."),
     verb === "Copy" && input("Bucket", { name: "bucket", value: bucket, required: true }),
     input("New path", { name: "prefix", value: editable(prefix), autofocus: true, hint }),
@@ -73,10 +79,11 @@ export async function transferFolder(verb, from) {
   if (!isConfirmed) return;
   const isComplete = await new Batch(done).run(doing, async (batch) => {
     for await (const page of batch.pages({ ...from, withVersions: false })) {
-      await batch.each(page, async ({ key, size }) => {
+      await batch.each(page, async (entry) => {
+        const { key, size } = entry;
         const to = { bucket: target.bucket, key: target.prefix + key.slice(prefix.length) };
         // The top of a bucket needs no object that marks it as a folder.
-        if (to.key === "" && size === 0) return verb === "Rename" && s3("DELETE", { bucket, key });
+        if (to.key === "" && size === 0) return verb === "Rename" && removeEntry(bucket, entry);
         refuseInside(to.key);
         return run({ from: { bucket, key }, to, mayReplace, onProgress: () => batch.throwIfStopped() });
       });
@@ -85,19 +92,22 @@ export async function transferFolder(verb, from) {
   go("objects", isComplete ? target : from);
 }
 
-/** @param {import("./stored.js").Place} from */
-export function makeCurrent(from) {
+/**
+ * @param {import("./stored.js").Place} from
+ * @param {string} [etag] of the object that the visitor has seen
+ */
+export function makeCurrent(from, etag) {
   const to = { bucket: from.bucket, key: from.key };
   const { bar, onProgress } = progressBar();
   const action = async () => {
-    await copyObject({ from, to, onProgress, mayReplace: true });
+    await copyObject({ from, to, etag, onProgress, mayReplace: true });
     toast("The version is current again");
     if (bar.isConnected) go("object", to);
   };
   return formDialog(
     { title: "Make this version current?", submit: "Make current", action },
     h("code", {}, from.versionId),
-    h("p", {}, `A copy of this version becomes the newest version of ${nameOf(from.key)}.`),
+    h("p", { class: "name" }, `A copy of this version becomes the newest version of ${from.key}.`),
     h("p", { class: "hint" }, "Other versions stay. If versioning is suspended, the copy replaces the version “null”."),
     bar,
   );

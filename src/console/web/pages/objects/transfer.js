@@ -5,13 +5,14 @@ import { s3, s3Xml } from "../../api/services.js";
 import { encodeQuery } from "../../lib/route.js";
 import { mapFew } from "../../lib/tasks.js";
 import { element, serialise, text } from "../../lib/xml.js";
-import { headersBelow, readHead } from "./stored.js";
+import { CHANGED, headersBelow, readHead } from "./stored.js";
 import { readTags } from "./tags.js";
 
 /**
  * @typedef {object} Transfer
  * @property {import("./stored.js").Place} from
  * @property {{bucket: string, key: string}} to
+ * @property {string} [etag] a source with another ETag is refused
  * @property {boolean} mayReplace
  * @property {(fraction: number) => void} onProgress called between the parts of a large copy; it throws to stop
  */
@@ -24,7 +25,12 @@ const PART_BYTES_MIN = 256 * 2 ** 20;
 /** A rename is silent while it gives up to 5 GiB the bucket's default encryption. */
 const RENAME_SECONDS_MAX = 900;
 /** A copy takes these from its request, never from its source. */
-const SETTINGS = /^x-amz-(storage-class|website-redirect-location|server-side-encryption)/;
+const SETTINGS = /^x-amz-(storage-class|website-redirect-location)/;
+const ENCRYPTION = "x-amz-server-side-encryption";
+/** From the weakest to the strongest. */
+const ALGORITHMS = ["AES256", "aws:kms", "aws:kms:dsse"];
+const RENAME_RIGHTS =
+  "In a bucket with versions, a rename also needs s3:DeleteObjectVersion. Without that right, copy and then delete.";
 
 export class KeyTaken extends Error {
   message = "Another object already has the new key.";
@@ -34,36 +40,73 @@ export class KeyTaken extends Error {
 export async function renameObject(transfer) {
   const { from, to } = transfer;
   const source = encodeURIComponent(`/${from.bucket.replace(/^.*:/, "")}/${from.key}`);
-  const headers = { "x-amz-rename-source": source, ...guard(transfer) };
+  const headers = {
+    "x-amz-rename-source": source,
+    "x-amz-rename-source-if-match": transfer.etag,
+    // Browsers and proxies repeat requests by themselves. Plain HTTP has no `randomUUID`.
+    "x-amz-client-token": crypto.getRandomValues(new Uint32Array(4)).join("-"),
+    ...guard(transfer),
+  };
   try {
     await s3("PUT", { ...to, renameObject: "" }, { headers, silenceSeconds: RENAME_SECONDS_MAX });
   } catch (error) {
-    // 501 means that the two keys are in different metadata shards.
-    if (!isError(error, 501)) throw isError(error, 412) ? new KeyTaken() : error;
-    const etag = await copyObject(transfer);
-    await s3("DELETE", from, { headers: { "if-match": etag } }).catch((refusal) => {
-      const reason = isError(refusal, 412) ? "Somebody has changed it meanwhile." : refusal.message;
-      throw new ApiError({ ...refusal, message: `The copy is made, but the original was not deleted. ${reason}` });
-    });
+    if (isError(error, 501)) return renameAcrossShards(transfer);
+    if (isError(error, 412)) throw await failedCondition(transfer);
+    if (!(error instanceof ApiError && /^Access Denied\.?$/i.test(error.message))) throw error;
+    throw new ApiError({ ...error, message: `Access denied. ${RENAME_RIGHTS}` });
+  }
+}
+
+/** @param {Transfer} transfer */
+export async function copyObject(transfer) {
+  await copy(transfer, await readHead(transfer.from));
+}
+
+/** @param {Transfer} transfer */
+async function renameAcrossShards(transfer) {
+  const head = await readHead(transfer.from);
+  const isRetained = Date.parse(head["x-amz-object-lock-retain-until-date"] ?? "") > Date.now();
+  if (isRetained || head["x-amz-object-lock-legal-hold"] === "ON") {
+    throw new Error("An object with a retention or a legal hold cannot be renamed.");
+  }
+  await copy(transfer, head);
+  await s3("DELETE", transfer.from, { headers: { "if-match": head.etag } }).catch((refusal) => {
+    const reason = isError(refusal, 412) ? CHANGED : refusal.message;
+    throw new ApiError({ ...refusal, message: `The copy is made, but the original was not deleted. ${reason}` });
+  });
+}
+
+/**
+ * @param {Transfer} transfer
+ * @param {Head} head
+ */
+async function copy(transfer, head) {
+  if (transfer.etag && transfer.etag !== head.etag) throw new Error(CHANGED);
+  try {
+    if (Number(head["content-length"]) > WHOLE_BYTES_MAX) return await copyInParts(transfer, head);
+    const headers = { ...sourceOf(transfer, head), ...(await settingsOf(transfer, head)), ...guard(transfer) };
+    requireETag(await s3("PUT", transfer.to, { headers }));
+  } catch (error) {
+    throw isError(error, "PreconditionFailed") ? await failedCondition({ ...transfer, etag: head.etag }) : error;
   }
 }
 
 /**
- * Returns the ETag of the copied source.
+ * Finds out whether the condition on the source has failed, or that on the new key.
  * @param {Transfer} transfer
  */
-export async function copyObject(transfer) {
-  const head = await readHead(transfer.from);
-  const headers = { ...sourceOf(transfer, head), ...settingsOf(head), ...guard(transfer) };
-  try {
-    if (Number(head["content-length"]) > WHOLE_BYTES_MAX) await copyInParts(transfer, head);
-    else await s3("PUT", transfer.to, { headers });
-  } catch (error) {
-    if (!isError(error, "PreconditionFailed")) throw error;
-    const isUnchanged = (await readHead(transfer.from)).etag === head.etag;
-    throw isUnchanged ? new KeyTaken() : new Error("Somebody has changed the object during the copy. Try again.");
-  }
-  return head.etag;
+async function failedCondition({ from, etag }) {
+  return etag && (await readHead(from)).etag !== etag ? new Error(CHANGED) : new KeyTaken();
+}
+
+/**
+ * A slow copy begins its answer early, and a proxy can end that answer as if it were whole.
+ * @param {XMLHttpRequest} answer
+ */
+function requireETag(answer) {
+  const etag = answer.responseText.match(/<ETag>([^<]+)<\/ETag>/)?.[1];
+  if (!etag) throw new Error("The answer was cut short, so the copy may be missing. The original is unchanged.");
+  return etag.replace(/&quot;|&#34;/g, '"');
 }
 
 /**
@@ -76,7 +119,7 @@ async function copyInParts(transfer, head) {
   if (!mayReplace && (await s3("HEAD", to).catch(() => false))) throw new KeyTaken();
   const metadata = Object.entries(head).filter(([name]) => name.startsWith("x-amz-meta-"));
   const headers = {
-    ...settingsOf(head),
+    ...(await settingsOf(transfer, head)),
     ...Object.fromEntries([...headersBelow(head, "x-cairn-stored-"), ...metadata]),
     "x-amz-tagging": encodeQuery(Object.fromEntries(await readTags(from))) || null,
   };
@@ -84,7 +127,7 @@ async function copyInParts(transfer, head) {
   try {
     // As a `document`, it would get a checksum, which this request takes for that of the object.
     const body = serialise(element("CompleteMultipartUpload", await copyParts(transfer, head, upload)));
-    await s3("POST", upload, { body, headers: guard(transfer) });
+    requireETag(await s3("POST", upload, { body, headers: guard(transfer) }));
   } catch (error) {
     await s3("DELETE", upload).catch(() => {});
     throw error;
@@ -104,9 +147,9 @@ function copyParts(transfer, head, upload) {
   return mapFew(numbers, async (partNumber) => {
     const range = `bytes=${(partNumber - 1) * partBytes}-${Math.min(partNumber * partBytes, bytes) - 1}`;
     const headers = { ...sourceOf(transfer, head), "x-amz-copy-source-range": range };
-    const part = await s3Xml("PUT", { ...upload, partNumber }, { headers });
+    const etag = requireETag(await s3("PUT", { ...upload, partNumber }, { headers }));
     transfer.onProgress(++done / numbers.length);
-    return element("Part", element("PartNumber", String(partNumber)), element("ETag", text(part, "ETag")));
+    return element("Part", element("PartNumber", String(partNumber)), element("ETag", etag));
   });
 }
 
@@ -119,9 +162,34 @@ function sourceOf({ from: { bucket, key, versionId } }, { etag }) {
   return { "x-amz-copy-source": source, "x-amz-copy-source-if-match": etag };
 }
 
-/** @param {Head} head */
-function settingsOf(head) {
-  return Object.fromEntries(Object.entries(head).filter(([name]) => SETTINGS.test(name)));
+/**
+ * @param {Transfer} transfer
+ * @param {Head} head
+ */
+async function settingsOf(transfer, head) {
+  const keepsEncryption = head[ENCRYPTION] && !(await hasStrongerDefault(transfer, head[ENCRYPTION]));
+  return Object.fromEntries(
+    Object.entries(head).filter(([name]) => SETTINGS.test(name) || (keepsEncryption && name.startsWith(ENCRYPTION))),
+  );
+}
+
+/**
+ * @param {Transfer} transfer
+ * @param {string} algorithm that of the source
+ */
+async function hasStrongerDefault({ from, to }, algorithm) {
+  try {
+    const rules = await s3Xml("GET", { bucket: to.bucket, encryption: "" });
+    const usual = text(rules, "Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm");
+    return ALGORITHMS.indexOf(usual) > ALGORITHMS.indexOf(algorithm);
+  } catch (error) {
+    if (isError(error, 404)) return false;
+    if (!(error instanceof ApiError && error.status === 403)) throw error;
+    // The bucket already holds these bytes with this encryption.
+    if (from.bucket === to.bucket) return false;
+    const message = `To copy an encrypted object to ${to.bucket}, you need s3:GetEncryptionConfiguration there.`;
+    throw new ApiError({ ...error, message });
+  }
 }
 
 /** @param {Transfer} transfer */

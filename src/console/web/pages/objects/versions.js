@@ -1,8 +1,7 @@
 // The versions and delete markers of one key.
 
-import { s3 } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
-import { size, time } from "../../lib/format.js";
+import { exactTime, size } from "../../lib/format.js";
 import { go, href } from "../../lib/route.js";
 import { button } from "../../ui/button.js";
 import { badge, card } from "../../ui/layout.js";
@@ -12,6 +11,7 @@ import { view } from "../../ui/view.js";
 import { deleteOne } from "./delete.js";
 import { download } from "./download.js";
 import { readPage } from "./listing.js";
+import { removeEntry } from "./removal.js";
 import { makeCurrent } from "./transfer-dialogs.js";
 
 /** @typedef {import("./listing.js").Entry} Entry */
@@ -38,7 +38,7 @@ export function versionsCard(place) {
           {
             title: "Modified",
             kind: "short",
-            cell: (one) => h("span", { class: "row" }, time(one.modified), versionBadge(one)),
+            cell: (one) => h("span", { class: "row" }, exactTime(one.modified), versionBadge(one)),
           },
           { title: "Version", cell: (one) => versionLink(place, one) },
           { title: "Size", kind: "number", cell: (one) => one.kind === "object" && size(one.size) },
@@ -68,21 +68,22 @@ function versionLink({ bucket, key }, { kind, versionId, isOld }) {
  * @param {Entry} entry
  * @param {() => unknown} reload loads the list of versions again
  */
-function actions(shown, { kind, key, versionId, isOld }, reload) {
+function actions(shown, entry, reload) {
+  const { kind, key, versionId, isOld, etag } = entry;
   const place = { ...shown, versionId };
   const showCurrent = () => go("object", { bucket: shown.bucket, key });
   const remove = async () => {
-    if (await deleteOne(place)) isOld && versionId !== shown.versionId ? reload() : showCurrent();
+    if (await deleteOne(shown.bucket, entry)) isOld && versionId !== shown.versionId ? reload() : showCurrent();
   };
   const undelete = async () => {
-    await s3("DELETE", place);
+    await removeEntry(shown.bucket, entry);
     toast("Removed the delete marker");
     showCurrent();
   };
   if (kind === "marker" && !isOld) return button("Undo deletion", undelete, { kind: "quiet" });
   return [
     kind === "object" && [
-      isOld && button("Make current", () => makeCurrent(place), { kind: "quiet" }),
+      isOld && button("Make current", () => makeCurrent(place, etag), { kind: "quiet" }),
       button("", () => download(place), { kind: "quiet", icon: "download", label: `Download version ${versionId}` }),
     ],
     button("", remove, { kind: "quiet", icon: "trash", label: `Delete version ${versionId}` }),
