@@ -1,10 +1,13 @@
 """Roles that an administrator marks as `admin` or `viewer`."""
 
+import re
+
 import pytest
 
 from harness.accounts import Keys, Refused, admin_cli, random_name
 from harness.console_http import Visitor
 from harness.identity import BUILT_IN, allow, code_of, minio_admin, policy, temporary, trusting
+from harness.places import CHECKOUT
 from harness.waiting import wait_until
 
 
@@ -102,3 +105,13 @@ def test_a_service_account_gains_nothing_by_signing_in(store):
     visitor = Visitor(store.console_url).sign_in(keys)
     assert visitor.s3("GET", {}).status == 200
     assert reach(visitor) == (403, 403) and visitor.iam("CreateAccessKey").status == 403
+
+
+def test_a_viewer_is_refused_every_operation_that_does_more_than_read(store):
+    user, keys = root_user(store)
+    name, _ = root_role(store, trusting(user["Arn"]))
+    admin_cli(store).call("role", "mark", name, "viewer")
+    viewer = Visitor(store.console_url).sign_in(keys, name)
+    operations = re.findall(r'POST "/admin/v1/(.*?)"', (CHECKOUT / "src/admin_listener/table.rs").read_text())
+    admitted = {operation.split("/")[-1] for operation in operations if viewer.admin(operation).status != 403}
+    assert admitted == {"list", "show", "status", "explain", "storage"}

@@ -118,7 +118,7 @@ def test_no_hostile_object_runs_in_a_preview_or_at_its_links(store, s3, bucket, 
         own, shared = console.page.evaluate(MAKE_LINKS, {"bucket": bucket, "key": key})
         for url in (own, shared):
             if key in DOWNLOADED or (url == shared and kind != "image/png"):
-                tab.goto(f"{console.url}web/logo.svg")
+                tab.goto(f"{console.url}oidc-callback")
                 with tab.expect_download():
                     tab.evaluate("url => { location = url }", url)
             else:

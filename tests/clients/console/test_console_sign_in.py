@@ -67,12 +67,12 @@ def test_a_page_on_the_s3_port_cannot_use_the_sign_in(visit, store, s3, bucket):
     console = visit(store)
     tab = console.context.new_page()
     tab.goto(s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "page"}))
-    script = "url => void fetch(url, {method: 'POST', mode: 'no-cors', credentials: 'include', body: '{}'})"
-    with tab.expect_response("**/account/list") as answer:
-        tab.evaluate(script, f"{console.url}api/admin/account/list")
-    assert "cairn-console" in answer.value.request.all_headers()["cookie"] and answer.value.status == 401
     with tab.expect_console_message(lambda message: "frame-ancestors" in message.text):
         tab.evaluate("src => document.body.append(Object.assign(document.createElement('iframe'), {src}))", console.url)
+    tab.set_content(f'<form method="POST" action="{console.url}api/admin/account/list"><button>Send</button></form>')
+    with tab.expect_response("**/account/list") as answer:
+        tab.get_by_role("button").click()
+    assert "cairn-console" in answer.value.request.all_headers()["cookie"] and answer.value.status == 401
 
 
 def test_a_user_of_the_directory_signs_in_and_can_assume_a_marked_role(visit, own_server, slapd):
