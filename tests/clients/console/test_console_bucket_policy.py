@@ -114,6 +114,28 @@ def test_deleting_a_denial_asks_before_data_becomes_public(visit, tenant):
     assert not anybody_reads(tenant)
 
 
+def test_deleting_a_denial_asks_before_a_public_acl_takes_effect(visit, tenant):
+    tenant.s3.put_object_acl(Bucket=tenant.bucket, Key="file", ACL="public-read")
+    tenant.set_bucket_policy(deny("s3:GetObject", tenant.objects, Principal="*"))
+    console = settings_of(visit, tenant)
+    console.click("Delete statement No. 1")
+    console.click("Delete")
+    console.sees("deletes a denial")
+    assert not anybody_reads(tenant)
+
+
+def test_the_denial_of_a_renamed_user_is_never_dropped(visit, tenant):
+    bob = tenant.user("bob", allow("s3:*"))
+    tenant.set_bucket_policy(deny("s3:*", tenant.objects, Principal={"AWS": tenant.arn("user/bob")}))
+    tenant.iam.update_user(UserName="bob", NewUserName="robert")
+    console = settings_of(visit, tenant)
+    enter(console, "Add statement", {"Who": tenant.account.arn})
+    console.click("Save")
+    console.click("I understand, save")
+    console.sees("deleted or renamed")
+    assert tenant.rights(bob) == "l"
+
+
 def test_saving_asks_before_it_admits_the_namesake_of_a_deleted_user(visit, tenant):
     for name in ("ann", "bob"):
         tenant.iam.create_user(UserName=name)
@@ -159,6 +181,8 @@ def test_deleted_users_are_dropped_and_the_rest_keeps_its_meaning(visit, tenant)
         console.click("I understand, save")
         console.sees(f"{arn} no longer exists")
         console.click("Remove and save")
+    console.sees("changes or deletes a denial")
+    console.click("I understand, save")
     console.sees("Policy: saved")
     assert json.loads(tenant.s3.get_bucket_policy(Bucket=tenant.bucket)["Policy"])["Statement"] == [
         allow("s3:GetObject", tenant.objects, Principal={"AWS": [tenant.account.arn]}),

@@ -39,6 +39,17 @@ def test_undoing_a_deletion_spares_an_object_that_has_replaced_the_null_marker(s
     assert objects_in(s3, bucket) == {"plan": b"old"}
 
 
+def test_edited_tags_spare_an_object_that_was_written_meanwhile(store, s3, bucket, visit):
+    s3.put_object(Bucket=bucket, Key="plan", Body=b"old", Tagging="public=yes")
+    console = visit(store, object_view(bucket, "plan"))
+    console.click("Edit tags")
+    expect(console.field("Key")).to_have_value("public")
+    fill_bucket(s3, bucket, {"plan": b"new"})
+    console.click("Save")
+    console.sees("Somebody has changed")
+    assert s3.get_object_tagging(Bucket=bucket, Key="plan")["TagSet"] == []
+
+
 def test_a_rename_keeps_the_original_if_the_answer_of_its_copy_is_cut_short(store, s3, bucket, visit):
     fill_bucket(s3, bucket, {"plan": b"only"})
     console = visit(store, object_view(bucket, "plan"))

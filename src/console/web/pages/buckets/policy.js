@@ -99,9 +99,22 @@ async function remedy(refusal, bucket, sent) {
   if (!gone) return mentionBlock("BlockPublicPolicy")(refusal, bucket, sent);
   const { text } = await readDocument(bucket, "policy");
   if (![text, String(sent)].every((policy) => namedIn(policy).includes(gone))) throw refusal;
+  // The stored policy still binds a user who was only renamed.
+  const isDenial = (/** @type {import("../../lib/policy.js").Statement} */ one) =>
+    one.Effect === "Deny" && one.Principal && namedIn(JSON.stringify({ Statement: one })).includes(gone);
+  if (statementsOf(String(sent)).some(isDenial)) {
+    throw new Error(
+      `A denial names ${gone}, who was deleted or renamed. Edit the policy as text: write the new name, or remove the old one.`,
+    );
+  }
   await requireConsent(
     { title: "Remove a deleted user or account from the policy?", submit: "Remove and save" },
-    h("p", {}, h("code", { class: "name" }, gone), " no longer exists. A policy that names it cannot be saved."),
+    h(
+      "p",
+      {},
+      h("code", { class: "name" }, gone),
+      " no longer exists, or has a new name. A policy that names it cannot be saved.",
+    ),
     h("p", {}, "The console can remove it from every statement. This changes nobody else's rights."),
   );
   return (policy) => withoutPrincipal(policy, gone);

@@ -72,7 +72,12 @@ export function describe(statement) {
 export function widenings(before, next) {
   const isPublic = (/** @type {Statement} */ one) => one.Effect === "Allow" && principalsOf(one).includes("*");
   const opened = onlyIn(next, before).filter(isPublic);
-  const lifted = statementsOf(next).some(isPublic) ? onlyIn(before, next).filter((one) => one.Effect === "Deny") : [];
+  const lifted = onlyIn(before, next).filter(
+    // An ACL can be public too, so a denial that covers strangers always counts.
+    (one) =>
+      one.Effect === "Deny" &&
+      (one.NotPrincipal || principalsOf(one).includes("*") || statementsOf(next).some(isPublic)),
+  );
   const users = namedIn(next).filter((name) => name.includes(":user/") && namedIn(before).includes(name));
   return [
     ...opened.map((one) => `This can make data public, with no sign-in. ${describe(one)}`),

@@ -9,6 +9,7 @@ import { editable, edited, input } from "../../ui/form.js";
 import { card, facts } from "../../ui/layout.js";
 import { toast } from "../../ui/notice.js";
 import { view } from "../../ui/view.js";
+import { CHANGED, readHead } from "./stored.js";
 
 /** @typedef {import("./stored.js").Place} Place */
 
@@ -35,7 +36,13 @@ export function tagsCard(place) {
 
 /** @param {Place} place */
 async function editTags(place) {
+  const seen = await identify(place);
   const tags = await readTags(place);
+  const action = async (/** @type {unknown} */ _, /** @type {FormData} */ data) => {
+    // Writing tags takes no condition, and naming the version would need a further right.
+    if ((await identify(place)) !== seen) throw new Error(CHANGED);
+    await save(place, data);
+  };
   const rows = h("div", { class: "stack" });
   const addRow = ([name, value] = ["", ""]) => {
     const remove = () => {
@@ -54,11 +61,13 @@ async function editTags(place) {
   const adder = button("Add tag", () => addRow().querySelector("input")?.focus(), { icon: "plus" });
   for (const tag of tags) addRow(tag);
   if (tags.length === 0) addRow();
-  return formDialog(
-    { title: "Edit tags", submit: "Save", action: (_, data) => save(place, data) },
-    rows,
-    h("div", {}, adder),
-  );
+  return formDialog({ title: "Edit tags", submit: "Save", action }, rows, h("div", {}, adder));
+}
+
+/** @param {Place} place */
+async function identify(place) {
+  const head = await readHead(place);
+  return `${head.etag} ${head["x-amz-version-id"]} ${head["last-modified"]}`;
 }
 
 /**

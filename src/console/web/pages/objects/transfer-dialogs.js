@@ -12,7 +12,7 @@ import { copyObject, KeyTaken, renameObject } from "./transfer.js";
 
 /** @typedef {import("../../ui/form.js").Values} Values */
 
-const KEPT = "Metadata, tags and class are kept, and encryption is never weakened.";
+const KEPT = "Metadata, tags and class are kept. So is the encryption, unless the bucket has a stronger default.";
 const WAYS = {
   Copy: { run: copyObject, doing: "Copying", done: "Copied", hint: `${KEPT} ACLs and locks are not copied.` },
   Rename: {
