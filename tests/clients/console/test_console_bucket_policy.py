@@ -42,7 +42,11 @@ def test_the_policy_opens_exactly_one_prefix_and_the_block_closes_it(store, s3, 
     guest = new_account(store)
     change(console, "Add statement", {"Who": guest.account_id, "May": ["write"]})
     assert rights_of(guest.client(store), bucket, "ab/file") == "rwl"
-    delete(console, "statement No. 1")
+    console.click("Delete statement No. 1")
+    console.click("Delete")
+    console.sees("deletes a denial")
+    console.click("I understand, save")
+    expect(console.page.locator("dialog")).to_have_count(0)
     for acl, code in [("private", None), ("public-read", "AccessDenied")]:
         assert code_of(guest.client(store).put_object, Bucket=bucket, Key="new", ACL=acl) == code
 
