@@ -47,14 +47,11 @@ const START_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// Starts all components. If the directories are empty, creates the cluster first.
 #[boxed]
-pub async fn start_server(process: Process, mut config: ServerConfig) -> Result<Stop> {
+pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop> {
     let context = process.context.clone();
     let root = credentials::configured_even_if_weak(&config.root);
-    if let Ok(Some(pair)) = &root {
-        weak_secrets::close_public_console(pair, &mut config);
-    }
     // Check the ports and the directories before anything is written to a directory.
-    let listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
+    let mut listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
     let mut data = examine(&config.data).await?;
     let is_first = is_first_start(&data)?;
     if is_first {
@@ -62,7 +59,7 @@ pub async fn start_server(process: Process, mut config: ServerConfig) -> Result<
     }
 
     let (members, cluster, key_source) = if is_first {
-        first_start(&process, &config, root?).await?
+        first_start(&process, &config, &mut listeners, root?).await?
     } else {
         let key_source = cluster_key_source(&config, &data)?;
         let key = key_source.read(&context.entropy)?;
@@ -80,7 +77,7 @@ pub async fn start_server(process: Process, mut config: ServerConfig) -> Result<
             data = examine(&config.data).await?;
         }
         let given = root.as_ref().ok().and_then(Option::as_ref);
-        settle_root_pairs(&context, &members.client, &config, &cluster, &key, given).await?;
+        settle_root_pairs(&context, &members.client, &config, &mut listeners, &cluster, &key, given).await?;
         warn_of_ignored(&members.client, &config, &cluster, &key, root, deadline(&context)).await;
         (members, cluster, key_source)
     };
@@ -195,11 +192,12 @@ fn is_first_start(data: &[ExaminedDirectory]) -> Result<bool> {
 async fn first_start(
     process: &Process,
     config: &ServerConfig,
+    listeners: &mut Listeners,
     given: Option<RootPair>,
 ) -> Result<(Arc<Members>, ClusterRow, ClusterKeySource)> {
     let (context, sizes) = (&process.context, process.platform.sizes());
     if let Some(pair) = &given {
-        weak_secrets::check(pair, config)?;
+        weak_secrets::check(pair, config, listeners)?;
     }
     for directory in &config.data {
         files::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
@@ -285,6 +283,7 @@ async fn settle_root_pairs(
     context: &Context,
     client: &MetadataClient,
     config: &ServerConfig,
+    listeners: &mut Listeners,
     cluster: &ClusterRow,
     key: &ClusterKey,
     given: Option<&RootPair>,
@@ -299,12 +298,12 @@ async fn settle_root_pairs(
              MINIO_ROOT_PASSWORD to an active key pair of the root account, or choose a new password"
         ),
         (RootPairUse::EveryStart, Some(pair)) if !stored.active.contains(pair) || has_other_weak_pair => {
-            weak_secrets::check(pair, config)?;
+            weak_secrets::check(pair, config, listeners)?;
             root_key::replace(context, client, key, pair, deadline(context)).await?;
             tracing::info!("the root key pair has changed: the earlier keys of the root account no longer work");
             Ok(())
         }
-        _ => stored.active.iter().try_for_each(|pair| weak_secrets::check(pair, config)),
+        _ => stored.active.iter().try_for_each(|pair| weak_secrets::check(pair, config, listeners)),
     }
 }
 

@@ -1,17 +1,20 @@
 //! Decides whether `cairn server` may run with a root secret that is easy to guess
 //! (`docs/internals/design/access.md#well-known-secrets`).
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use anyhow::{Context as _, Result, bail};
-use cairn_config::{ConsoleListen, ServerConfig};
+use cairn_config::ServerConfig;
 use cairn_directories::credentials::RootPair;
 
+use super::s3_edge::Listeners;
+
 /// Fails if the secret is easy to guess and the server listens on a public address. If all addresses are private, logs
-/// a warning instead.
-pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
+/// a warning instead. If only the console is public, closes its port: release 0.1.0 started with such a command line of
+/// MinIO, so the server must still start.
+pub(super) fn check(pair: &RootPair, config: &ServerConfig, listeners: &mut Listeners) -> Result<()> {
     let Some(weakness) = pair.weakness() else { return Ok(()) };
-    for listen in [config.s3.listen, config.common.admin_listen].into_iter().chain(config.s3.console.listen.address()) {
+    for listen in [config.s3.listen, config.common.admin_listen] {
         let addresses = addresses_behind(listen.ip().to_canonical())
             .with_context(|| format!("root-secret-key: {weakness}, and the addresses of this machine are unknown"))?;
         if let Some(public) = addresses.into_iter().find(|address| !is_private(*address)) {
@@ -22,6 +25,9 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
             );
         }
     }
+    if config.s3.console.listen.address().is_some_and(may_be_public) && listeners.console.take().is_some() {
+        tracing::warn!("there is no console, because its address is public and the root secret is easy to guess");
+    }
     // The message leaves out the access key, which might be the same text as the secret. Secrets must never be logged
     // (invariant X5 in docs/internals/invariants.md).
     tracing::warn!(
@@ -31,17 +37,8 @@ pub(super) fn check(pair: &RootPair, config: &ServerConfig) -> Result<()> {
     Ok(())
 }
 
-/// Turns the console off if the secret is easy to guess and only the console would be public. Release 0.1.0 started with
-/// such a command line of MinIO, so the server must still start.
-pub(super) fn close_public_console(pair: &RootPair, config: &mut ServerConfig) {
-    let is_public = |ip: IpAddr| !addresses_behind(ip.to_canonical()).is_ok_and(|all| all.into_iter().all(is_private));
-    if pair.weakness().is_some()
-        && config.s3.console.listen.address().is_some_and(|console| is_public(console.ip()))
-        && !is_public(config.s3.listen.ip())
-    {
-        tracing::warn!("there is no console, because its address is public and the root secret is easy to guess");
-        config.s3.console.listen = ConsoleListen::Off;
-    }
+fn may_be_public(listen: SocketAddr) -> bool {
+    !addresses_behind(listen.ip().to_canonical()).is_ok_and(|all| all.into_iter().all(is_private))
 }
 
 /// Returns the addresses at which a listener is reached. `0.0.0.0` stands for all IPv4 addresses, and `::` for all IPv4

@@ -83,6 +83,7 @@ COMMANDS_OF_PARTS = {
         **JAVA,
         **LDAP,
         **BALANCERS,
+        "ip": "iproute2",
         "unzip": "unzip",
         "/usr/share/fonts/opentype/inter": "fonts-inter",
     },

@@ -4,13 +4,14 @@ import json
 import socket
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 
 from harness.console_http import Visitor
 from harness.deployment import Admin, Deployment
 from harness.identity import Tenant, allow, temporary
-from harness.processes import Daemon, cairn_binary, free_port, root_environment, run
+from harness.processes import Daemon, cairn_binary, clean_environment, free_port, root_environment, run
 from harness.sign_on import PrivateAuthority
 from harness.waiting import wait_until
 
@@ -21,20 +22,21 @@ def server_command(folder, host, *flags):
 
 
 @contextmanager
-def server_on(folder, host, *flags):
-    """Runs a server on an address of its own, where port 9001 is free. Yields its output."""
-    daemon = Daemon(server_command(folder, host, *flags), folder / f"{free_port()}.log", root_environment())
+def server_on(folder, host, *flags, prefix=(), environment=None):
+    """Runs a server on an address of its own, where port 9001 is free. Yields its process."""
+    command = [*prefix, *server_command(folder, host, *flags)]
+    daemon = Daemon(command, folder / f"{free_port()}.log", environment or root_environment())
     try:
         wait_until(lambda: daemon.require_running() and "press Ctrl-C" in daemon.log(), "the server has started")
-        yield daemon.log()
+        yield daemon
     finally:
         assert daemon.stop() == 0
 
 
 @pytest.mark.parametrize(("host", "shared"), [("127.0.0.91", False), ("127.0.0.92", True)])
 def test_port_9001_serves_the_console_and_the_admin_api_of_format_0(tmp_path, host, shared):
-    with server_on(tmp_path, host, *(["--admin-listen", f"{host}:9001"] if shared else [])) as output:
-        assert f"the console is at http://{host}:9001\n" in output
+    with server_on(tmp_path, host, *(["--admin-listen", f"{host}:9001"] if shared else [])) as server:
+        assert f"the console is at http://{host}:9001\n" in server.log()
         visitor = Visitor(f"http://{host}:9001/").sign_in(Deployment)
         assert b"<title>Cairn</title>" in visitor.send("GET", "").data
         assert visitor.s3("PUT", {"bucket": "first"}).status == 200
@@ -48,13 +50,27 @@ def test_port_9001_serves_the_console_and_the_admin_api_of_format_0(tmp_path, ho
 def test_only_a_taken_default_port_is_forgiven_and_off_opens_none(tmp_path):
     host = "127.0.0.93"
     with socket.create_server((host, 9001)):
-        with server_on(tmp_path, host) as output:
-            assert "there is no console" in output and "the console is at" not in output
+        with server_on(tmp_path, host) as server:
+            assert "there is no console" in server.log() and "the console is at" not in server.log()
         for flag, value in [("console-listen", f"{host}:9001"), ("console-listen", "no"), ("public-url", "http://a/b")]:
             done = run(server_command(tmp_path, host, f"--{flag}", value), root_environment(), check=False)
             assert done.returncode != 0 and f"{flag}: ".encode() in done.stderr + done.stdout
     with server_on(tmp_path, host, "--console-listen", "off"), closing(socket.socket()) as client:
         assert client.connect_ex((host, 9001)) != 0
+
+
+def test_a_given_or_stored_weak_secret_closes_a_public_console(tmp_path):
+    # The server gets a network of its own, in which it has a public address.
+    script = 'ip link set lo up && ip address add 203.0.113.1/32 dev lo && exec "$@"'
+    prefix = ["unshare", "--map-root-user", "--net", "sh", "-c", script, "sh"]
+    weak = clean_environment(CAIRN_ROOT_ACCESS_KEY="minioadmin", CAIRN_ROOT_SECRET_KEY="minioadmin")
+    for name, environment in [("weak", weak), ("weak", clean_environment()), ("strong", root_environment())]:
+        (folder := tmp_path / name).mkdir(exist_ok=True)
+        flag = "--console-listen=0.0.0.0:9001"
+        with server_on(folder, "127.0.0.1", flag, prefix=prefix, environment=environment) as server:
+            listens = f" 00000000:{9001:04X} " in Path(f"/proc/{server.process.pid}/net/tcp").read_text()
+            assert listens == ("the console is at" in server.log()) == (name == "strong")
+            assert ("there is no console, because its address is public" in server.log()) == (name == "weak")
 
 
 @pytest.mark.parametrize("header", ["X-Forwarded-For", "X-Forwarded-Host", "Forwarded", "X-Real-IP", "Via"])
@@ -68,11 +84,11 @@ def test_tls_or_the_insecure_setting_admits_other_machines(tmp_path):
     authority, address = PrivateAuthority(tmp_path), f"127.0.0.1:{free_port()}"
     tls = ["--tls-certificate", authority.chain, "--tls-key", authority.key]
     for scheme, flags in [("https", tls), ("http", ["--insecure-console=true"])]:
-        with server_on(tmp_path, "127.0.0.1", "--console-listen", address, *flags) as output:
+        with server_on(tmp_path, "127.0.0.1", "--console-listen", address, *flags) as server:
             visitor = Visitor(f"{scheme}://{address}/", headers={"Via": "proxy"}, ca_certs=authority.pem)
             answer = visitor.attempt(name=Deployment.access_key, secret=Deployment.secret_key)
             assert ("; Secure" in answer.headers["set-cookie"]) == (scheme == "https")
-            assert ("insecure-console is set" in output) == (scheme == "http")
+            assert ("insecure-console is set" in server.log()) == (scheme == "http")
 
 
 def test_policies_and_logs_see_the_user_and_the_address_behind_a_trusted_proxy(own_server):
