@@ -16,6 +16,7 @@ use super::procedures::JobLine;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Detail {
     /// Leaves `garbage_rows` out. Counting them takes seconds after a mass deletion, which is too much for polling.
+    /// Unused jobs are asked less often.
     Brief,
     Full,
 }

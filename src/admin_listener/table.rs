@@ -24,7 +24,7 @@ routes! {
         GET "/health/cluster", Everybody, Page(pages::cluster);
         /// Returns the metrics in the text format of Prometheus.
         GET "/metrics", Everybody, Page(pages::metrics);
-        /// Shows all nodes, disks and shards. With `?recent`, the page may be 4 seconds old and lack `garbage_rows`.
+        /// Shows nodes, disks and shards. With `?recent` it may be 4 s old (unused jobs 34 s) and lack `garbage_rows`.
         GET "/admin/v1/status", Viewer, Page(pages::status, pages::ShowStatus => StatusPage);
         /// Shows the redundancy of the data and the progress of repairs. It also takes `?recent`.
         GET "/admin/v1/heal", Viewer, Page(pages::heal, pages::ShowHealing => HealPage);

@@ -8,6 +8,9 @@ pub const ROOT_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Longest wait of the overview for a job to say whether it has work. The status page waits four seconds in all.
 pub const HAS_WORK_WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// How long a polled overview believes that a job has no work. Such a job asks every shard before it can say so.
+pub const UNUSED_AGE_MAX: Duration = Duration::from_secs(30);
+
 /// Pause between two reads of the operator's orders. A paused job stops within about this time.
 pub const ORDERS_PAUSE: Duration = Duration::from_secs(2);
 

@@ -11,7 +11,9 @@ use cairn_runtime::{Instant, boxed};
 use cairn_types::{NodeState, UnixMillis};
 use parking_lot::Mutex;
 
-use crate::limits::{FAILED_BUCKETS_MAX, HAS_WORK_WAIT_MAX, IDLE_REPORT_PAUSE, RUNNING_SILENCE_MAX, START_GRACE};
+use crate::limits::{
+    FAILED_BUCKETS_MAX, HAS_WORK_WAIT_MAX, IDLE_REPORT_PAUSE, RUNNING_SILENCE_MAX, START_GRACE, UNUSED_AGE_MAX,
+};
 use crate::{Job, Plan, RunsOn, deadline, has_job_rows};
 
 /// Shows the state of all jobs of the cluster.
@@ -59,6 +61,8 @@ pub struct JobStatus {
 #[derive(Clone, Copy)]
 struct Need {
     has_work: bool,
+    /// The time of the job's last answer, if that answer was that it has no work.
+    found_unused: Option<Instant>,
     workers: usize,
     /// When the workers were first seen in their present number. A worker without a report is late from then on.
     workers_since: UnixMillis,
@@ -85,8 +89,17 @@ impl Overview {
     }
 
     /// Returns the status of every job; nothing before format 2.
-    #[boxed]
     pub async fn list(&self) -> Result<Vec<JobStatus>, MetadataError> {
+        self.collect(Duration::ZERO).await
+    }
+
+    /// Like `list`, but cheap enough for polling: a job that has just got its first work may still count as unused.
+    pub async fn list_recent(&self) -> Result<Vec<JobStatus>, MetadataError> {
+        self.collect(UNUSED_AGE_MAX).await
+    }
+
+    #[boxed]
+    async fn collect(&self, unused_age_max: Duration) -> Result<Vec<JobStatus>, MetadataError> {
         let (client, until) = (&self.client, deadline(&self.client));
         if !has_job_rows(client).await? {
             return Ok(Vec::new());
@@ -94,15 +107,26 @@ impl Overview {
         let orders = client.query(Route::ROOT, GetJobOrders, until).await?;
         let sessions = client.query(Route::ROOT, GetOpenSessions, until).await?.sessions;
         let has_replicator = sessions.iter().any(|session| session.row.purpose == self.replicator_purpose);
-        let statuses = self.jobs.iter().map(|job| self.status(&**job, orders.of(job.plan().name), has_replicator));
+        let statuses =
+            self.jobs.iter().map(|job| self.status(&**job, orders.of(job.plan().name), has_replicator, unused_age_max));
         futures::future::try_join_all(statuses.collect::<Vec<_>>()).await
     }
 
-    async fn status(&self, job: &dyn Job, orders: JobRow, has_replicator: bool) -> Result<JobStatus, MetadataError> {
+    async fn status(
+        &self,
+        job: &dyn Job,
+        orders: JobRow,
+        has_replicator: bool,
+        unused_age_max: Duration,
+    ) -> Result<JobStatus, MetadataError> {
         let (plan, clock) = (job.plan(), &self.client.context().clock);
         let (workers, mut stored) = (self.workers(plan.runs_on).await?, self.reports(plan.name).await?);
         let reports = workers.iter().map(|worker| stored.remove(worker).unwrap_or_default()).collect();
-        let has_work = clock.within(HAS_WORK_WAIT_MAX, job.has_work()).await.ok().and_then(Result::ok);
+        let found_unused = self.needs.lock().get(plan.name).and_then(|need| need.found_unused);
+        let has_work = match found_unused {
+            Some(then) if clock.now() < then + unused_age_max => None,
+            _ => clock.within(HAS_WORK_WAIT_MAX, job.has_work()).await.ok().and_then(Result::ok),
+        };
         let need = self.note_need(plan.name, has_work, workers.len(), clock.wall());
         let had_time = clock.now() - self.started > plan.first_pause + START_GRACE;
         Ok(Facts { plan, orders, need, has_replicator, had_time, reports }.judge(clock.wall()))
@@ -138,7 +162,13 @@ impl Overview {
     /// Updates the memory of a job's need. If the job cannot say whether it has work, its last answer holds.
     fn note_need(&self, job: &'static str, has_work: Option<bool>, workers: usize, now: UnixMillis) -> Need {
         let mut needs = self.needs.lock();
-        let first = Need { has_work: has_work == Some(true), workers, workers_since: now, work_since: UnixMillis(0) };
+        let first = Need {
+            has_work: has_work == Some(true),
+            found_unused: None,
+            workers,
+            workers_since: now,
+            work_since: UnixMillis(0),
+        };
         let need = needs.entry(job).or_insert(first);
         if !need.has_work {
             need.work_since = now;
@@ -146,7 +176,10 @@ impl Overview {
         if need.workers != workers {
             (need.workers, need.workers_since) = (workers, now);
         }
-        need.has_work = has_work.unwrap_or(need.has_work);
+        if let Some(has_work) = has_work {
+            need.has_work = has_work;
+            need.found_unused = (!has_work).then(|| self.client.context().clock.now());
+        }
         *need
     }
 }

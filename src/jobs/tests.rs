@@ -178,6 +178,21 @@ fn idle_passes_write_one_report_and_a_job_that_nobody_runs_becomes_overdue() {
 }
 
 #[test]
+fn only_a_polled_overview_believes_for_a_while_that_a_job_is_unused() {
+    with_probe(RunsOn::OldestGateway, |probe| async move {
+        let (polled, fresh) = (probe.overview(), probe.overview());
+        for (is_unused, state) in [(true, JobState::Unused), (false, JobState::Waiting)] {
+            probe.state.lock().is_unused = is_unused;
+            assert_eq!(polled.list_recent().await.unwrap()[0].state, JobState::Unused);
+            assert_eq!(fresh.list().await.unwrap()[0].state, state);
+            assert_eq!(fresh.list_recent().await.unwrap()[0].state, state);
+            probe.sleep(20).await;
+        }
+        assert_eq!(polled.list_recent().await.unwrap()[0].state, JobState::Waiting);
+    });
+}
+
+#[test]
 fn failures_are_listed_within_bounds_until_a_pass_is_free_of_them() {
     with_probe(RunsOn::OldestGateway, |probe| async move {
         *probe.state.lock() = ProbeState { error: Some("broken"), bad_buckets: 100, ..ProbeState::default() };

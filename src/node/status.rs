@@ -65,8 +65,10 @@ impl ClusterStatus {
         self.jobs.get_or_init(|| overview);
     }
 
-    async fn jobs(&self, deadline: Instant) -> Option<Vec<JobLine>> {
-        let jobs = self.context.clock.until(deadline, self.jobs.get()?.list()).await.ok()?.ok()?;
+    async fn jobs(&self, detail: Detail, deadline: Instant) -> Option<Vec<JobLine>> {
+        let overview = self.jobs.get()?;
+        let list = async { if detail == Detail::Brief { overview.list_recent().await } else { overview.list().await } };
+        let jobs = self.context.clock.until(deadline, list).await.ok()?.ok()?;
         Some(jobs.into_iter().map(JobLine::from).collect())
     }
 
@@ -151,21 +153,21 @@ impl ClusterStatus {
 
     /// Counts the runs whose rows list a fragment as missing. A run is the list of blobs of one version or part.
     async fn degraded(&self, shards: &[ShardId], deadline: Instant) -> Option<u64> {
-        let mut runs = 0;
-        for shard in shards {
-            let mut query = ListDegraded { max: 1_000, ..ListDegraded::default() };
-            loop {
-                let Ok(page) = self.client.query(Route::Shard(*shard), query.clone(), deadline).await else {
-                    return None;
-                };
-                runs += page.entries.len() as u64;
-                if page.next.is_empty() {
-                    break;
-                }
-                query.after = page.next;
+        // Queries that travel together wake each idle node once, instead of once for each shard.
+        let asked = shards.iter().map(|shard| self.degraded_in(*shard, deadline));
+        futures::future::join_all(asked).await.into_iter().sum()
+    }
+
+    async fn degraded_in(&self, shard: ShardId, deadline: Instant) -> Option<u64> {
+        let (mut runs, mut query) = (0, ListDegraded { max: 1_000, ..ListDegraded::default() });
+        loop {
+            let page = self.client.query(Route::Shard(shard), query.clone(), deadline).await.ok()?;
+            runs += page.entries.len() as u64;
+            if page.next.is_empty() {
+                return Some(runs);
             }
+            query.after = page.next;
         }
-        Some(runs)
     }
 
     async fn garbage(&self, shards: &[ShardId], deadline: Instant) -> Option<u64> {
@@ -214,7 +216,7 @@ impl StatusSource for ClusterStatus {
             self.client.cluster_map(deadline),
             self.counts(detail, deadline),
             self.summary(),
-            self.jobs(deadline),
+            self.jobs(detail, deadline),
             self.live_groups(deadline)
         );
         let disks = lines::disks(&members, &responses);

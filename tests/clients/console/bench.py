@@ -31,6 +31,9 @@ ARCHIVES_AT_ONCE = 8
 LIST_ROUNDS = 15
 SCROLLS = 40
 CONSOLES = 10
+IDLE_ROUNDS = 3
+# A new cluster is busy for about a minute.
+SETTLE_SECONDS = 60
 UPLOAD_SECONDS_MAX = 1_800
 
 # Returns the milliseconds from a change of the URL until the first key is laid out.
@@ -172,19 +175,34 @@ def memory_mib(pid: int, field: str) -> float:
 
 
 def measure_idle(browser: Browser, store: Deployment, options: argparse.Namespace) -> Iterator[Figure]:
-    """Measures the cluster alone both before and after, so that a drift of its own load cancels out."""
+    """Alternates between closed and open pages, and compares each round with its two neighbours, because the cluster's
+    own load drifts."""
     pids = [process["pid"] for process in store.processes()]
-    before = percent_of_core(pids, options.idle_seconds / 2)
     with ExitStack() as stack:
-        for _ in range(CONSOLES):
-            console = stack.enter_context(signed_in(browser, store, "cluster"))
-            console.sees("Capacity")
-            assert not console.page.evaluate("document.hidden"), "a hidden tab would ask for nothing"
-        watched = percent_of_core(pids, options.idle_seconds)
-    after = percent_of_core(pids, options.idle_seconds / 2)
-    added = watched - (before + after) / 2
-    detail = f"{watched:.1f} % of a core; {before:.1f} % before, {after:.1f} % after"
-    yield Figure(f"{CONSOLES} open consoles", f"{added:+.1f} %", "< 2 %", added < 2, detail)
+        consoles = [stack.enter_context(signed_in(browser, store, "cluster")) for _ in range(CONSOLES)]
+        leave_pages(consoles)
+        time.sleep(SETTLE_SECONDS)
+        alone, added = [percent_of_core(pids, options.idle_seconds)], []
+        for _ in range(IDLE_ROUNDS):
+            watch_cluster(consoles)
+            watched = percent_of_core(pids, options.idle_seconds)
+            leave_pages(consoles)
+            alone.append(percent_of_core(pids, options.idle_seconds))
+            added.append(watched - statistics.mean(alone[-2:]))
+    detail = f"of a core; rounds {min(added):+.1f} to {max(added):+.1f} %, alone {min(alone):.1f} to {max(alone):.1f} %"
+    yield Figure(f"{CONSOLES} open consoles", f"{statistics.median(added):+.1f} %", "< 2 %", max(added) < 2, detail)
+
+
+def watch_cluster(consoles: list[Console]) -> None:
+    for console in consoles:
+        console.open("cluster")
+        console.sees("Capacity")
+        assert not console.page.evaluate("document.hidden"), "a hidden tab would ask for nothing"
+
+
+def leave_pages(consoles: list[Console]) -> None:
+    for console in consoles:
+        console.page.goto("about:blank")
 
 
 def percent_of_core(pids: list[int], seconds: float) -> float:
@@ -192,8 +210,8 @@ def percent_of_core(pids: list[int], seconds: float) -> float:
         stats = [Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split() for pid in pids]
         return sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK")
 
-    # Lets the work of a start or a sign-in end first.
-    time.sleep(seconds / 4)
+    # Lets the work of loading the pages end first.
+    time.sleep(3)
     before = used_seconds()
     time.sleep(seconds)
     return 100 * (used_seconds() - before) / seconds
@@ -207,7 +225,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--goals", nargs="+", choices=GOALS, default=list(GOALS), help="the goals to measure")
     parser.add_argument("--keys", type=int, default=1_000_000, help="the keys in the large folder")
     parser.add_argument("--upload-mib", type=int, default=2_048, help="the size of the uploaded file")
-    parser.add_argument("--idle-seconds", type=float, default=60, help="the time with open consoles")
+    parser.add_argument("--idle-seconds", type=float, default=30, help="the time of a round with open consoles")
     return parser.parse_args()
 
 
