@@ -49,7 +49,7 @@ def test_the_keyboard_makes_a_user_who_reads_only_one_bucket(manage, tenant):
     keyboard.press("Tab")
     keyboard.press("Tab")
     keyboard.type(f"{tenant.bucket}\n")
-    expect(console.field("Access key")).to_be_focused()
+    expect(console.field("Secret key")).to_be_focused()
     keys = take_secret(console)
     expect(console.button("Create user")).to_be_focused()
     expect(console.link("ann")).to_be_visible()

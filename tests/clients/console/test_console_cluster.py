@@ -202,7 +202,7 @@ def test_replication_looks_late_while_it_is_paused(visit, own_server):
     server = own_server.start()
     console = visit(server, "cluster")
     console.sees("No bucket is replicated")
-    expect(verdict(console)).to_have_text("All data is intact, but one failed disk can lose data", **LONG)
+    expect(verdict(console)).to_have_text("All data is intact, but a disk failure can lose data", **LONG)
     server.s3().create_bucket(Bucket="photos")
     server.admin.command("replication", "enable", "photos", "--bucket", "copies")
     server.admin.command("replication", "pause", "photos")

@@ -48,6 +48,8 @@ def test_the_report_of_a_deleted_folder_looks_right_and_lists_each_refusal(store
     ann = tenant.user("ann", allow("s3:*"), deny("s3:DeleteObject", f"{tenant.objects}audit/*"))
     console = visit(store, folder_view(tenant.bucket, "logs/"), ann)
     console.click("Delete folder")
+    console.sees("versioning is off")
+    expect(console.front.get_by_role("checkbox")).to_have_count(0)
     console.submit("Delete")
     expect(console.front.locator("tbody tr")).to_contain_text([shown(key) for key in kept])
     console.sees("Deleted 5 items, 2 refused")

@@ -485,6 +485,7 @@ def test_the_queue_looks_right_and_leaves_the_page_uncovered(console, proxy, s3,
     page, panel = console.page.get_by_role("main").bounding_box(), console.card("Uploads").bounding_box()
     assert page["y"] + page["height"] <= panel["y"]
     console.click("Skip all")
+    reaches(console, "1 of 4 files uploaded, 1 failed, 1 skipped")
     console.click("List of uploads")
     expect(console.card("Uploads").get_by_role("list")).to_be_hidden()
     console.examine("uploads-collapsed")

@@ -119,6 +119,7 @@ def test_the_cluster_looks_right_with_200_disks_a_rebuild_and_an_upgrade(staged)
     expect(tile(console, 1)).to_be_hidden()
     console.page.get_by_text("20 active disks").first.click()
     expect(tile(console, 1)).to_be_visible()
+    console.page.get_by_role("main").evaluate("main => main.scrollTo(0, 0)")
     console.examine("cluster-large")
 
 

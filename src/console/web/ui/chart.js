@@ -35,8 +35,8 @@ export function chart(plan) {
     plan.points.map((_, index) => column(plan, { index, ids, top: marks[marks.length - 1] })),
   );
   const details = h("details", {}, h("summary", {}, "Show as a table"), tableOf(plan));
-  const hint =
-    plan.points.some(({ values }) => !values) && h("p", { class: "hint" }, "Areas with “?” have no records.");
+  const hasNarrowGap = [...picture.querySelectorAll(".chart-gap")].some((gap) => gap.textContent === "?");
+  const hint = hasNarrowGap && h("p", { class: "hint" }, "Areas with “?” have no records.");
   return h("div", { class: "chart" }, ids.length > 1 && legend(plan, ids), picture, hint, details);
 }
 
@@ -160,5 +160,5 @@ function total(values) {
 
 /** @param {number} share */
 function percent(share) {
-  return `${(100 * share).toFixed(3)}%`;
+  return `${(100 * share).toFixed(6)}%`;
 }

@@ -66,7 +66,7 @@ export function announce(text) {
 function adviceFor(error) {
   if (!(error instanceof ApiError) || isError(error, 429, 501, "Refused", "PreconditionFailed")) return "";
   if (isError(error, "InvalidTag"))
-    return "Each tag needs its own key. Use letters, digits, spaces and + - = . _ : / @";
+    return "Each tag needs its own key. Use letters, digits, spaces and the signs +=._:/@-";
   if (isError(error, "GatewayAway")) return "Check the server and the network, and whether the change was made.";
   if (isError(error, "ProxyError")) return "Check the proxy's limits and paths.";
   if (isError(error, "AccessDenied", "403", "Forbidden")) return "If you need this right, ask an administrator.";

@@ -61,7 +61,7 @@ class Panel {
   }
 
   #questionNotice() {
-    const scope = h("span", {}, " “All” includes the rest of the chosen files.");
+    const scope = h("span", {}, " “All” includes the other chosen files that exist already.");
     const words = h(
       "p",
       {},

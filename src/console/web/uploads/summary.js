@@ -20,7 +20,9 @@ export function summary() {
   const files = unfinished.size + stored.files;
   const others = Object.entries({ failed, paused, skipped, cancelled }).filter(([, group]) => group.files > 0);
   const headline = [
-    `${unfinished.size > 0 ? `${count(stored.files)} of ` : ""}${count(files, "file")} uploaded`,
+    unfinished.size > 0
+      ? `${count(stored.files)} of ${count(files + skipped.files + cancelled.files, "file")} uploaded`
+      : `${count(files, "file")} uploaded`,
     ...others.map(([state, group]) => `${count(group.files)} ${state}`),
   ];
   return {

@@ -67,7 +67,7 @@ function summaryCard(identities, holder, details) {
     { class: "hint" },
     "Set with ",
     h("code", {}, "cairn admin role mark"),
-    " on roles of the account root.",
+    ", only in the account named “root”.",
   );
   return card(
     { title: "Summary", actions },

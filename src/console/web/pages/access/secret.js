@@ -42,7 +42,7 @@ export function showSecret(pair, owner) {
     { title: `New key of ${owner.kind} ${owner.name}`, wide: true },
     notice("warning", h("strong", {}, "Copy the secret key now."), " Cairn never shows it again."),
     keyField({ label: "Access key", value: pair.access_key }),
-    keyField({ label: "Secret key", value: pair.secret_key }),
+    keyField({ label: "Secret key", value: pair.secret_key, autofocus: true }),
     settings("AWS CLI", aws, { file: "~/.aws/config", command: "aws --profile cairn s3 ls s3://BUCKET" }),
     settings("rclone", rclone, { file: "~/.config/rclone/rclone.conf", command: "rclone ls cairn:BUCKET" }),
     muted(!public_url && `${GUESS} `, "The AWS CLI reads endpoint_url since its versions 1.29 and 2.13."),
@@ -54,9 +54,9 @@ export function showSecret(pair, owner) {
   );
 }
 
-/** @param {{label: string, value: string}} parts */
-function keyField({ label, value }) {
-  const field = input(label, { name: "", value, readonly: true });
+/** @param {{label: string, value: string, autofocus?: boolean}} parts */
+function keyField({ label, value, autofocus = false }) {
+  const field = input(label, { name: "", value, readonly: true, autofocus });
   controlOf(field).onfocus = () => controlOf(field).select();
   return h("div", { class: "access-secret" }, field, copyButton(label.toLowerCase(), value));
 }

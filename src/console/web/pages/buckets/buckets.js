@@ -136,7 +136,7 @@ function placeFields() {
     "div",
     { class: "fields" },
     input("Bucket", { name: "bucket", required: true, hint: "A name, or an s3:// address." }),
-    input("Prefix", { name: "prefix", hint: "Optional, such as reports/." }),
+    input("Prefix", { name: "prefix", hint: "Optional, such as reports/" }),
   );
 }
 

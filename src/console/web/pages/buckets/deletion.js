@@ -14,7 +14,7 @@ import { has } from "./fields.js";
 
 const NOT_EMPTY =
   "The bucket still holds objects, old versions or delete markers. " +
-  "On the page of its objects, choose “Empty bucket” and “Delete all versions too”.";
+  "On the page of its objects, choose “Empty bucket” and, if offered, “Delete all versions too”.";
 
 /** @type {import("./editor.js").Section} */
 export const deletion = {

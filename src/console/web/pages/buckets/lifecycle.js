@@ -59,7 +59,9 @@ export const lifecycle = documentSection({
         fits: (rule) => has(rule, "Expiration/Days") || !has(rule, "Expiration"),
       }),
       numberField("Delete old versions after (days)", "NoncurrentVersionExpiration/NoncurrentDays"),
-      numberField("Old versions to keep", "NoncurrentVersionExpiration/NewerNoncurrentVersions"),
+      numberField("Old versions to keep", "NoncurrentVersionExpiration/NewerNoncurrentVersions", {
+        hint: "Needs “Delete old versions after”.",
+      }),
       numberField("End unfinished uploads after (days)", "AbortIncompleteMultipartUpload/DaysAfterInitiation", {
         half: false,
       }),
@@ -105,6 +107,6 @@ function riskToObjects(rule) {
   const time = Number.isNaN(Number(due))
     ? `from ${due.slice(0, 10)} on`
     : `once it is ${count(Number(due), "day")} old`;
-  const loss = "Without versioning, they are gone for good.";
+  const loss = "Unless versioning is on, they are gone for good.";
   return `This rule deletes every object in the bucket ${time}, existing objects too. ${loss}`;
 }

@@ -49,7 +49,7 @@ function markOf({ bytes, objects }) {
 function describe({ bytes, objects }) {
   const space = size(bytes.used) + (bytes.quota === null ? "" : ` of ${size(bytes.quota)}`);
   const share = objects.quota === null ? "" : `${count(objects.used)} of `;
-  return `The bucket uses ${space} and ${share}${count(objects.quota ?? objects.used, "object")}.`;
+  return `The bucket uses ${space}, and holds ${share}${count(objects.quota ?? objects.used, "object")}.`;
 }
 
 /**

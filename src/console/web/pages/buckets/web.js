@@ -25,7 +25,7 @@ export const cors = documentSection({
     fields: [
       linesField("Origins", "AllowedOrigin", {
         required: true,
-        hint: "One per line, such as https://example.org or *.",
+        hint: "One per line, such as https://example.org, or * for all.",
       }),
       boxesField("Methods", "AllowedMethod", { GET: "GET", HEAD: "HEAD", PUT: "PUT", POST: "POST", DELETE: "DELETE" }),
       linesField("Allowed headers", "AllowedHeader", { half: true, hint: "One per line, or * for all." }),

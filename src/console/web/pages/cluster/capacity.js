@@ -23,7 +23,8 @@ export function capacityCard(status) {
     h(
       "p",
       { class: "hint" },
-      "Parity also needs space, so less than this is free for objects.",
+      "Small objects are kept in the metadata, and do not count as data.",
+      status.disks.length > 1 && " Parity also takes a part of the free space.",
       distinct.length < disks.length && " Of several disks on one device, only the first one's size counts.",
       away > 0 && ` The space of ${count(away, "disk")} is unknown, and left out.`,
     ),

@@ -61,7 +61,8 @@ function offerOverride(places, refusal) {
     lose: `Lose up to ${count(Number(value), "blob")} for good`,
   }[name];
   if (!label) return;
-  const loss = name === "lose" ? "Objects in these blobs are lost. Try to bring the missing disks back first. " : "";
+  const loss =
+    name === "lose" ? "This destroys the objects in these blobs. Try to bring the missing disks back first. " : "";
   const box = check(label, { name, value, hint: `${loss}The same as ${flag}.` });
   fill(places[name], loss ? notice("bad", box) : box);
 }

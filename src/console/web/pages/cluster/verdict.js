@@ -25,7 +25,7 @@ export function verdictOf({ status, heal }) {
   if (spare === null || healerDoubts()) return UNKNOWN_VERDICT;
   const closed = status.pools.find((pool) => !pool.takes_writes);
   if (closed) return { tone: "bad", title: `The pool ${closed.class} takes no writes`, short: "Writes refused" };
-  if (spare === 0) return intactBut("one failed disk can lose data", "No redundancy");
+  if (spare === 0) return intactBut("a disk failure can lose data", "No redundancy");
   if (membersMayFail(status) < 1) return intactBut("one failed metadata member stops requests", "Fragile metadata");
   const shared = sharedDevices(status);
   if (shared.length > 0)
@@ -59,7 +59,7 @@ export function problemsOf(status) {
  * @param {Figures} figures
  */
 export function tolerances(figures) {
-  const shared = sharedDevices(figures.status).length > 0 && "Disks on one device fail together: give each its own.";
+  const shared = sharedDevices(figures.status).length > 0 && "Some disks share a device, and would fail together.";
   const closed =
     figures.status.pools.some((pool) => !pool.takes_writes) &&
     "Too few disks of a pool take writes. Add disks, or bring them back.";
@@ -72,7 +72,7 @@ function ofObjects({ status, heal }) {
   if (heal?.can_lose?.[0]) return "One more failed disk can make objects unreadable.";
   if (endangeredBlobs(heal)) return "At the last count, all objects were readable.";
   if (status.disks_may_fail === null || healerDoubts()) return "The number of disks that may fail is unknown.";
-  if (status.disks_may_fail === 0) return "A failed disk can lose objects.";
+  if (status.disks_may_fail === 0) return "Objects may not survive the loss of a disk.";
   return `Objects survive the loss of ${count(status.disks_may_fail, status.disks.some(isAway) ? "more disk" : "disk")}.`;
 }
 

@@ -85,6 +85,11 @@ async function ask(bucket, entries) {
       h("li", {}, h("strong", { class: "name" }, key), kind === "folder" && " and everything in it"),
     );
   const unnamed = entries.length - named.length;
+  const hasFiles = entries.some(({ kind }) => kind !== "folder");
+  const choice = check(hasFiles ? "Delete all versions in the folders too" : "Delete all versions too", {
+    name: "versions",
+    hint: `Nothing in ${isBucket ? "the bucket" : "a deleted folder"} can then be brought back.`,
+  });
   let withVersions = false;
   const action = (/** @type {import("../../ui/form.js").Values} */ values) => {
     withVersions = "versions" in values;
@@ -96,14 +101,10 @@ async function ask(bucket, entries) {
     h(
       "div",
       { tabindex: -1, autofocus: !isBucket },
-      hasVersions ? "The selected versions cannot be brought back." : finality(bucket),
+      hasVersions ? "The selected versions cannot be brought back." : finality(bucket, choice),
     ),
     entries.some(({ versionId, isOld }) => versionId && !isOld) && notice("warning", OLDER_RETURNS),
-    hasFolders &&
-      check("Delete all versions too", {
-        name: "versions",
-        hint: `Nothing in ${isBucket ? "the bucket" : "a deleted folder"} can then be brought back.`,
-      }),
+    hasFolders && choice,
   );
   return isConfirmed && { withVersions };
 }
@@ -111,11 +112,15 @@ async function ask(bucket, entries) {
 /**
  * Says whether an ordinary delete can be undone. The first words stay if the bucket's versioning cannot be read.
  * @param {string} bucket
+ * @param {HTMLElement} [aboutVersions] is removed if the bucket has no versions
  */
-function finality(bucket) {
+function finality(bucket, aboutVersions) {
   const words = h("p", { "aria-live": "polite" }, "You can undo this only if the bucket's versioning is on.");
   s3Xml("GET", { bucket, versioning: "" }).then(
-    (state) => fill(words, FINALITY[text(state, "Status")]),
+    (state) => {
+      fill(words, FINALITY[text(state, "Status")]);
+      if (!text(state, "Status")) aboutVersions?.remove();
+    },
     () => {},
   );
   return words;

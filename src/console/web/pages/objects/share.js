@@ -34,8 +34,9 @@ export function share(place, etag) {
   const life = select("Valid for", { name: "seconds", value: "86400" }, Object.entries(LIVES));
   const step = h("div", { class: "stack" }, form({ submit: "Create link", action }, life));
   const terms =
-    "Anyone with the link can read this version, even after you sign out. In a bucket with versions, the link outlasts " +
-    "an ordinary delete. It ends early if the version is deleted for good, or if you lose the right to read it.";
+    "Anyone with the link can read this version, even after you sign out. If the bucket has versions and you may " +
+    "read them, the link outlasts an ordinary delete. Otherwise it ends when the object is replaced. " +
+    "It also ends if the version is deleted for good, or if you lose the right to read it.";
   closeWithPage(showDialog({ title: `Share ${place.key}` }, h("p", { class: "muted" }, terms), step));
 }
 

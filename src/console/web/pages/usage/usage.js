@@ -49,7 +49,7 @@ function badPeriod() {
 }
 
 function nothing() {
-  const text = "Requests appear here within seconds, and the records are kept for 400 days.";
+  const text = "Requests are recorded within seconds, and the records are kept for 400 days.";
   return empty({ icon: "chart", title: "No usage is recorded for this period", text });
 }
 
