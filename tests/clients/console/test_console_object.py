@@ -1,6 +1,7 @@
 """The page of one object: details, tags, sharing, copying, renaming and restoring."""
 
 import re
+import signal
 from datetime import datetime
 
 import pytest
@@ -18,7 +19,7 @@ from harness.console_objects import (
     transfer,
 )
 from harness.identity import tags
-from harness.tiers import add_tier, fill_bucket, names_in, objects_in, tier_cli, wait_for_counts
+from harness.tiers import add_tier, fill_bucket, names_in, objects_in, small_server, tier_cli, wait_for_counts
 from harness.waiting import wait_until
 
 SETTINGS = {
@@ -163,10 +164,18 @@ def test_a_large_copy_goes_in_parts_and_a_failed_one_leaves_nothing(store, s3, b
     assert_is_photo(s3, bucket, "copy", body)
 
 
-def test_an_archived_object_is_restored(store, bucket, own_server, visit):
+@pytest.fixture
+def archive(tmp_path):
+    with small_server(tmp_path / "archive") as server:
+        server.s3().create_bucket(Bucket="archive")
+        yield server
+        server.daemon.process.send_signal(signal.SIGCONT)
+
+
+def test_an_archived_object_is_restored(archive, own_server, visit):
     own_server.disk_count = 1
     s3, at = own_server.start().s3(), {"Bucket": "photos", "Key": "old"}
-    add_tier(own_server, "cold", store.endpoint, bucket, "--archive")
+    add_tier(own_server, "cold", archive.endpoint, "archive", "--archive")
     tier_cli(own_server).text("class", "set", "GLACIER", "--tier", "cold")
     s3.create_bucket(Bucket="photos")
     s3.put_object(**at, Body=b"frozen words\n" * 16_000, StorageClass="GLACIER")
@@ -176,10 +185,13 @@ def test_an_archived_object_is_restored(store, bucket, own_server, visit):
     console.sees("InvalidObjectState")
     console.submit("Close")
     console.click("Restore")
+    archive.daemon.process.send_signal(signal.SIGSTOP)
     console.submit("Restore")
+    console.sees("Being restored")
     expect(fact(console, "Restore")).to_be_visible()
+    archive.daemon.process.send_signal(signal.SIGCONT)
     wait_until(lambda: "expiry-date" in s3.head_object(**at)["Restore"], "the object is restored")
-    console.page.reload()
+    console.click("Check again")
     expect(fact(console, "Restore")).to_have_text(re.compile(r"Readable until \d"))
     console.sees("frozen words")
 

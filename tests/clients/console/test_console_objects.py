@@ -135,6 +135,20 @@ def test_a_user_with_one_prefix_opens_it_without_any_error(store, tenant, visit)
         console.sees(message)
 
 
+def test_a_list_that_a_proxy_has_refused_is_tried_again_on_request(store, s3, bucket, visit):
+    store_many(s3, bucket, (f"{n:04}" for n in range(700)))
+    console = visit(store)
+    for request in (re.compile("list-type"), NEXT_PAGE):
+        console.page.route(request, lambda route: route.fulfill(status=400), times=1)
+    console.open(folder_view(bucket))
+    console.click("Try again")
+    console.sees("500 items so far")
+    console.page.evaluate(SCROLL_TO_END)
+    console.click("Try again")
+    console.sees("700 items")
+    expect(console.page.get_by_role("alert")).to_have_count(0)
+
+
 def test_a_long_list_survives_an_outage_and_keeps_its_place_during_uploads(store, s3, bucket, visit):
     store_many(s3, bucket, (f"{n:04}" for n in range(700)))
     console = visit(store, folder_view(bucket))

@@ -1,6 +1,7 @@
 """Signing in and out in a browser: by key pair, at OpenLDAP and at Keycloak."""
 
 import json
+from datetime import UTC, datetime, timedelta
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
@@ -9,13 +10,14 @@ from playwright.sync_api import expect
 import test_keycloak
 import test_ldap
 from harness import manual
-from harness.accounts import admin_cli
+from harness.accounts import Keys, admin_cli, random_name
 from harness.console_http import Visitor
-from harness.identity import allow, trusting
+from harness.identity import allow, minio_admin, trusting
 from harness.regions import admin_environment
 from harness.sign_on import USER_PASSWORD, Provider, SigningKey
 
 keycloak, slapd, authority = test_keycloak.keycloak, test_ldap.slapd, test_ldap.authority
+END_OF_SIGN_IN = "import('./web/api/session.js').then(({session}) => session().expires)"
 
 
 def test_the_sign_in_looks_right_and_the_browser_keeps_no_secret(visit, store, tenant):
@@ -60,6 +62,30 @@ def test_a_form_waits_for_its_user_after_a_revocation_but_not_for_another(visit,
     console.context.clear_cookies()
     console.sign_in(tenant.account)
     expect(console.page.locator("dialog")).to_have_count(0)
+
+
+def test_a_form_waits_for_its_user_after_the_sign_in_has_expired(visit, store, s3, bucket_names):
+    """A sign-in keeps the end that its key had at that moment, so this test need not wait for 12 hours."""
+
+    def expire_key_in(seconds):
+        end = f"{datetime.now(UTC) + timedelta(seconds=seconds):%Y-%m-%dT%H:%M:%SZ}"
+        minio_admin(store).update_service_account(access_key=keys.access_key, expiration=end)
+
+    keys, name = Keys(random_name("service"), random_name("secret")), bucket_names()
+    minio_admin(store).add_service_account(access_key=keys.access_key, secret_key=keys.secret_key)
+    console = visit(store, "buckets", keys)
+    console.click("Create bucket")
+    console.front.get_by_role("textbox").fill(name)
+    console.context.clear_cookies()
+    console.sees("Your sign-in has ended")
+    expire_key_in(15)
+    console.sign_in(keys)
+    expire_key_in(3_600)
+    console.sees("Your sign-in has ended")
+    assert datetime.now(UTC) >= datetime.fromisoformat(console.page.evaluate(END_OF_SIGN_IN))
+    console.sign_in(keys)
+    console.submit("Create bucket")
+    s3.head_bucket(Bucket=name)
 
 
 def test_a_page_on_the_s3_port_cannot_use_the_sign_in(visit, store, s3, bucket):

@@ -167,3 +167,17 @@ def test_usage_looks_right_over_a_month_and_a_year(staged):
     console.card("Traffic").get_by_text("Show as a table").click()
     expect(cells(console, "Traffic", "January 2026")).to_have_text(["January 2026", "unknown", "unknown"])
     console.examine("usage-year")
+
+
+def test_a_section_waits_for_its_gateway_and_says_when_its_script_is_missing(visit, store):
+    console = visit(store)
+    console.page.route("**/usage/usage.js", lambda route: route.fulfill(status=404), times=1)
+    console.click("Usage")
+    console.sees("perhaps after an upgrade. Reload the tab")
+    console.page.reload()
+    expect(console.page.get_by_role("heading", name="Usage", exact=True)).to_be_visible()
+    console.context.set_offline(True)
+    console.click("Access")
+    expect(console.page.get_by_role("main")).to_contain_text("The gateway does not answer")
+    console.context.set_offline(False)
+    expect(console.button("Create user")).to_be_visible()

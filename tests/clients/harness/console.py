@@ -18,6 +18,7 @@ WEB = CHECKOUT / "src" / "console" / "web"
 AXE = CACHE / "npm-console" / "node_modules" / "axe-core" / "axe.min.js"
 WAIT_MILLISECONDS = 1_000 * int(os.environ.get("CAIRN_TEST_WAIT_SECONDS", "30"))
 SIZES = {"wide": {"width": 1360, "height": 850}, "narrow": {"width": 360, "height": 740}}
+WIDEST = {"width": 1920, "height": 1080}
 # Texts that break pages which build markup, paths or URLs carelessly.
 AWKWARD_TEXTS = [
     "<img src=x onerror=alert(1)>\"'&amp;",
@@ -111,11 +112,14 @@ class Console:
 
     def examine(self, name: str) -> None:
         """Checks the shown state with axe, and that nothing is too wide: light on a wide screen, and dark on a narrow
-        one. For `make screenshots`, saves a picture of each theme in each size."""
+        one. For `make screenshots`, saves a picture of each theme in each size, and one at 1,920 pixels."""
         expect(self.front.locator(".loading")).to_have_count(0)
         if not self.page.evaluate("'axe' in window"):
             self.page.evaluate(f"{AXE.read_text()};0")
-        folder, faults = os.environ.get("CAIRN_TEST_SCREENSHOTS"), []
+        self.page.set_viewport_size(WIDEST)
+        faults = [f"widest: too wide: {element}" for element in self.page.evaluate(TOO_WIDE)]
+        if folder := os.environ.get("CAIRN_TEST_SCREENSHOTS"):
+            self._photograph(Path(folder, f"{name}-widest-light.png"), WIDEST)
         checked = [("narrow", "dark"), ("wide", "light")]
         for size, theme in product(("narrow", "wide"), ("dark", "light")) if folder else checked:
             self.page.set_viewport_size(SIZES[size])
