@@ -135,8 +135,9 @@ def test_the_denial_of_a_renamed_user_is_never_dropped(visit, tenant):
     console = settings_of(visit, tenant)
     enter(console, "Add statement", {"Who": tenant.account.arn})
     console.click("Save")
+    console.sees("The renamed user is then no longer denied")
     console.click("I understand, save")
-    console.sees("deleted or renamed")
+    console.sees("who was deleted or renamed")
     assert tenant.rights(bob) == "l"
 
 

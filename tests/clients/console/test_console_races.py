@@ -50,6 +50,17 @@ def test_edited_tags_spare_an_object_that_was_written_meanwhile(store, s3, bucke
     assert s3.get_object_tagging(Bucket=bucket, Key="plan")["TagSet"] == []
 
 
+def test_edited_tags_spare_tags_that_were_written_meanwhile(store, s3, bucket, visit):
+    s3.put_object(Bucket=bucket, Key="plan", Tagging="public=yes")
+    console, newer = visit(store, object_view(bucket, "plan")), [{"Key": "public", "Value": "no"}]
+    console.click("Edit tags")
+    expect(console.field("Value")).to_have_value("yes")
+    s3.put_object_tagging(Bucket=bucket, Key="plan", Tagging={"TagSet": newer})
+    console.click("Save")
+    console.sees("Somebody has changed")
+    assert s3.get_object_tagging(Bucket=bucket, Key="plan")["TagSet"] == newer
+
+
 def test_a_rename_keeps_the_original_if_the_answer_of_its_copy_is_cut_short(store, s3, bucket, visit):
     fill_bucket(s3, bucket, {"plan": b"only"})
     console = visit(store, object_view(bucket, "plan"))

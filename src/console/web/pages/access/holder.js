@@ -89,7 +89,8 @@ function summaryCard(identities, holder, details) {
 
 /** @type {(identities: Identities, role: string) => Child} */
 function trustCard(identities, role) {
-  const note = "Saving looks up users by name again. A new user with the name of a deleted one is then trusted.";
+  const note =
+    "Saving looks up users by name again. A new user with the name of a deleted or renamed one takes its place.";
   const stored = { ...identities.trust(role), note };
   return card(
     { title: "Trust policy", text: "Says who may assume the role. A change does not end running sessions." },

@@ -84,7 +84,8 @@ export function widenings(before, next) {
     ...lifted.map((one) => `This can make data public, because it changes or deletes a denial. ${describe(one)}`),
     users.length > 0 &&
       `Saving looks up these users by name again: ${users.join(", ")}. ` +
-        "If one was deleted and a new user has the name, the new user gets the rights.",
+        "If one was deleted or renamed and a new user has the name, its rights and denials pass to the new user. " +
+        "The renamed user is then no longer denied.",
   ];
 }
 

@@ -40,7 +40,8 @@ async function editTags(place) {
   const tags = await readTags(place);
   const action = async (/** @type {unknown} */ _, /** @type {FormData} */ data) => {
     // Writing tags takes no condition, and naming the version would need a further right.
-    if ((await identify(place)) !== seen) throw new Error(CHANGED);
+    const now = await Promise.all([identify(place), readTags(place)]);
+    if (JSON.stringify(now) !== JSON.stringify([seen, tags])) throw new Error(CHANGED);
     await save(place, data);
   };
   const rows = h("div", { class: "stack" });
