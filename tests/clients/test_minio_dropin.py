@@ -120,7 +120,12 @@ def test_the_usual_command_serves_the_console_on_9001_and_logs_its_warnings(proj
     visitor = Visitor(f"{project.healthy('minio')}:9001/", source="")
     assert b"web/main.js" in visitor.send("GET", "").data
     assert visitor.attempt(name="minioadmin", secret="minioadmin").status == 200
-    assert visitor.s3("GET", {}).status == 200 and visitor.send("GET", "metrics").status == 403
+    assert visitor.s3("GET", {}).status == 200
+    # Release 0.1.0 answers every path of this port with 200, and health checks rely on it. Only loopback gets metrics.
+    for path in ("metrics", "admin/v1/status", "minio/health/live"):
+        answer = visitor.send("GET", path)
+        assert (answer.status, answer.data) == (200, b"Cairn is running. Its console is at /\n")
+    assert visitor.send("PUT", "photos/cat", body=b"text").status == 404
     log = project.log("minio")
     assert WARNING in log and "insecure-console is set" in log
     assert "MINIO_BROWSER" not in log and "MINIO_ROOT" not in log
