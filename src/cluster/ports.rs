@@ -69,8 +69,7 @@ pub(super) fn bind(entry: &ProcessEntry, address: &str) -> Result<TcpListener> {
 /// Binds the last port of a gateway's console, or else any free one, and notes the address in the entry.
 pub(super) fn bind_console(entry: &mut ProcessEntry) -> Result<Option<TcpListener>> {
     let last = entry.console_address.take();
-    let config = std::fs::read_to_string(&entry.config).unwrap_or_default();
-    if entry.role != "gateway" || config.lines().any(|line| line.trim_start().starts_with("console-listen")) {
+    if entry.role != "gateway" || sets_console_listen(entry) {
         return Ok(None);
     }
     let listener =
@@ -78,6 +77,12 @@ pub(super) fn bind_console(entry: &mut ProcessEntry) -> Result<Option<TcpListene
     let listener = listener.context("no port is free on 127.0.0.1")?;
     entry.console_address = Some(listener.local_addr().context("cannot read the address of a listener")?.to_string());
     Ok(Some(listener))
+}
+
+fn sets_console_listen(entry: &ProcessEntry) -> bool {
+    // Reading a named pipe would block the supervisor, and take the text away from the gateway.
+    let text = entry.config.is_file().then(|| std::fs::read_to_string(&entry.config).unwrap_or_default());
+    text.is_some_and(|text| text.lines().any(|line| line.trim_start().starts_with("console-listen")))
 }
 
 fn bind_random(entropy: &Entropy) -> Result<TcpListener> {
