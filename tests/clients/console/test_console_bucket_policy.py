@@ -185,9 +185,8 @@ def test_deleted_users_are_dropped_and_the_rest_keeps_its_meaning(visit, tenant)
     for arn in (ann, bob):
         console.click("I understand, save")
         console.sees(f"{arn} no longer exists")
+        console.sees("its exemptions from denials")
         console.click("Remove and save")
-    console.sees("changes or deletes a denial")
-    console.click("I understand, save")
     console.sees("Policy: saved")
     assert json.loads(tenant.s3.get_bucket_policy(Bucket=tenant.bucket)["Policy"])["Statement"] == [
         allow("s3:GetObject", tenant.objects, Principal={"AWS": [tenant.account.arn]}),
@@ -196,6 +195,22 @@ def test_deleted_users_are_dropped_and_the_rest_keeps_its_meaning(visit, tenant)
     enter(console, "Add statement", {"Who": ann})
     console.click("Save")
     console.sees("Invalid principal")
+
+
+def test_a_denial_with_fewer_exemptions_is_saved_at_once_and_a_weaker_one_asks(visit, tenant, store):
+    def denial(*exempt, action="s3:*"):
+        return deny(action, tenant.objects, NotPrincipal={"AWS": list(exempt)})
+
+    owner, guest = tenant.account.arn, new_account(store).arn
+    tenant.set_bucket_policy(denial(owner, guest))
+    console = settings_of(visit, tenant)
+    for statement, warning in [
+        (denial(owner), None),
+        (denial(owner, guest), "deletes a denial"),
+        (denial(owner, action="s3:PutObject"), "deletes a denial"),
+    ]:
+        change(console, "Edit as text: Policy", {"Document": policy(statement)}, warning)
+        assert json.loads(tenant.s3.get_bucket_policy(Bucket=tenant.bucket)["Policy"])["Statement"] == [statement]
 
 
 def test_a_long_number_survives_the_text_and_the_form(visit, tenant):

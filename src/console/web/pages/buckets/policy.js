@@ -116,6 +116,7 @@ async function remedy(refusal, bucket, sent) {
       " no longer exists, or has a new name. A policy that names it cannot be saved.",
     ),
     h("p", {}, "The console can remove it from every statement. This changes nobody else's rights."),
+    h("p", {}, "A renamed user then loses its rights in this policy, and its exemptions from denials."),
   );
   return (policy) => withoutPrincipal(policy, gone);
 }

@@ -76,6 +76,7 @@ export function widenings(before, next) {
     // An ACL can be public too, so a denial that covers strangers always counts.
     (one) =>
       one.Effect === "Deny" &&
+      !statementsOf(next).some((other) => onlyEndsExemptions(one, other)) &&
       (one.NotPrincipal || principalsOf(one).includes("*") || statementsOf(next).some(isPublic)),
   );
   const users = namedIn(next).filter((name) => name.includes(":user/") && namedIn(before).includes(name));
@@ -87,6 +88,17 @@ export function widenings(before, next) {
         "If one was deleted or renamed and a new user has the name, its rights and denials pass to the new user. " +
         "The renamed user is then no longer denied.",
   ];
+}
+
+/**
+ * Returns whether a changed denial differs only in that its `NotPrincipal` exempts fewer callers.
+ * @type {(old: Statement, changed: Statement) => boolean}
+ */
+function onlyEndsExemptions(old, changed) {
+  const named = principalsOf(changed);
+  const coversAll = changed.Principal ? named.includes("*") : named.every((name) => principalsOf(old).includes(name));
+  const [before, after] = [old, changed].map((one) => describe({ ...one, Principal: "*" }));
+  return Boolean(old.NotPrincipal) && coversAll && before === after;
 }
 
 /** @type {(text: string, other: string) => Statement[]} */
