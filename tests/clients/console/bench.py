@@ -32,7 +32,7 @@ LIST_ROUNDS = 15
 SCROLLS = 40
 CONSOLES = 10
 IDLE_ROUNDS = 3
-# A new cluster is busy for about a minute.
+# Keeps the work of the cluster's start out of the first round.
 SETTLE_SECONDS = 60
 UPLOAD_SECONDS_MAX = 1_800
 
