@@ -3,6 +3,7 @@
 import json
 import re
 
+import pytest
 from botocore import UNSIGNED
 from playwright.sync_api import expect
 
@@ -211,6 +212,37 @@ def test_a_denial_with_fewer_exemptions_is_saved_at_once_and_a_weaker_one_asks(v
     ]:
         change(console, "Edit as text: Policy", {"Document": policy(statement)}, warning)
         assert json.loads(tenant.s3.get_bucket_policy(Bucket=tenant.bucket)["Policy"])["Statement"] == [statement]
+
+
+@pytest.mark.parametrize("edit", ["kind of principal", "kind instead of exemption", "version", "joined resources"])
+def test_an_edit_that_only_resembles_the_old_denial_asks_before_it_opens_data(visit, tenant, edit):
+    hidden = [f"arn:aws:s3:::{tenant.bucket}/{key}" for key in ("a${$}", "b")]
+    public = allow("s3:GetObject", tenant.objects, Principal="*")
+    who = {"NotPrincipal": {"AWS": tenant.account.arn}} if "exemption" in edit else {"Principal": "*"}
+    tenant.s3.put_object(Bucket=tenant.bucket, Key="a$")
+    tenant.set_bucket_policy(public, deny("s3:GetObject", hidden, **who))
+    assert not anybody_reads(tenant, "a$")
+    text = {
+        "kind of principal": policy(public, deny("s3:GetObject", hidden, Principal={"Federated": "*"})),
+        "kind instead of exemption": policy(public, deny("s3:GetObject", hidden, Principal={"Service": "*"})),
+        "version": json.dumps({"Statement": [public, deny("s3:GetObject", hidden, **who)]}),
+        "joined resources": policy(public, deny("s3:GetObject", f"{hidden[0]}, {tenant.bucket}/b", **who)),
+    }[edit]
+    console = settings_of(visit, tenant)
+    change(console, "Edit as text: Policy", {"Document": text}, "deletes a denial")
+    assert anybody_reads(tenant, "a$")
+    if "kind" in edit:
+        expect(console.card("Policy")).to_contain_text(re.compile(r"/b to \w+ “\*”"))
+
+
+def test_a_star_that_the_server_refuses_is_not_called_a_deleted_user(visit, tenant):
+    public = allow("s3:GetObject", tenant.objects, Principal="*")
+    tenant.set_bucket_policy(public)
+    console = settings_of(visit, tenant)
+    text = policy(public, deny("s3:GetObject", tenant.objects, Principal={"CanonicalUser": "*"}))
+    enter(console, "Edit as text: Policy", {"Document": text})
+    console.click("Save")
+    console.sees("Invalid principal")
 
 
 def test_a_long_number_survives_the_text_and_the_form(visit, tenant):

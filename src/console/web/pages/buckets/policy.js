@@ -98,7 +98,7 @@ async function remedy(refusal, bucket, sent) {
   const gone = String(refusal).match(/Invalid principal in policy: (.+)/)?.[1];
   if (!gone) return mentionBlock("BlockPublicPolicy")(refusal, bucket, sent);
   const { text } = await readDocument(bucket, "policy");
-  if (![text, String(sent)].every((policy) => namedIn(policy).includes(gone))) throw refusal;
+  if (gone === "*" || ![text, String(sent)].every((policy) => namedIn(policy).includes(gone))) throw refusal;
   // The stored policy still binds a user who was only renamed.
   const isDenial = (/** @type {import("../../lib/policy.js").Statement} */ one) =>
     one.Effect === "Deny" && one.Principal && namedIn(JSON.stringify({ Statement: one })).includes(gone);

@@ -47,7 +47,13 @@ export function withStatements(text, statements) {
 export const isSame = (one, other) => JSON.stringify(one) === JSON.stringify(other);
 
 /** @type {(part: unknown) => unknown[]} */
-const valuesOf = (part) => (part && typeof part === "object" ? Object.values(part).flat() : [part]);
+function valuesOf(part) {
+  if (!part || typeof part !== "object" || Array.isArray(part)) return [part].flat();
+  // Among the kinds of principals, only `AWS` takes a star as everybody.
+  return Object.entries(part).flatMap(([kind, names]) =>
+    [names].flat().map((name) => (name === "*" && kind !== "AWS" ? `${kind} “*”` : name)),
+  );
+}
 
 /** @param {Statement} statement */
 export function describe(statement) {
@@ -76,7 +82,7 @@ export function widenings(before, next) {
     // An ACL can be public too, so a denial that covers strangers always counts.
     (one) =>
       one.Effect === "Deny" &&
-      !statementsOf(next).some((other) => onlyEndsExemptions(one, other)) &&
+      !statementsOf(next).some((other) => exemptsFewer(other, one) && ruleOf(other, next) === ruleOf(one, before)) &&
       (one.NotPrincipal || principalsOf(one).includes("*") || statementsOf(next).some(isPublic)),
   );
   const users = namedIn(next).filter((name) => name.includes(":user/") && namedIn(before).includes(name));
@@ -91,20 +97,37 @@ export function widenings(before, next) {
 }
 
 /**
- * Returns whether a changed denial differs only in that its `NotPrincipal` exempts fewer callers.
- * @type {(old: Statement, changed: Statement) => boolean}
+ * Returns whether `changed` exempts only callers whom the `NotPrincipal` of `old` exempts too.
+ * @type {(changed: Statement, old: Statement) => boolean}
  */
-function onlyEndsExemptions(old, changed) {
-  const named = principalsOf(changed);
-  const coversAll = changed.Principal ? named.includes("*") : named.every((name) => principalsOf(old).includes(name));
-  const [before, after] = [old, changed].map((one) => describe({ ...one, Principal: "*" }));
-  return Boolean(old.NotPrincipal) && coversAll && before === after;
+function exemptsFewer(changed, old) {
+  if (!old.NotPrincipal) return false;
+  if (changed.Principal) return principalsOf(changed).includes("*");
+  return withKinds(changed.NotPrincipal).every((name) => withKinds(old.NotPrincipal).includes(name));
 }
 
 /** @type {(text: string, other: string) => Statement[]} */
 function onlyIn(text, other) {
-  const known = statementsOf(other).map(describe);
-  return statementsOf(text).filter((one) => !known.includes(describe(one)));
+  /** @type {(one: Statement, policy: string) => string} */
+  const meaning = (one, policy) =>
+    JSON.stringify([ruleOf(one, policy), withKinds(one.Principal), withKinds(one.NotPrincipal)]);
+  const known = statementsOf(other).map((one) => meaning(one, other));
+  return statementsOf(text).filter((one) => !known.includes(meaning(one, text)));
+}
+
+/**
+ * Returns a statement without its name and principals, for comparing. Variables depend on the policy's version.
+ * @type {(statement: Statement, policy: string) => string}
+ */
+function ruleOf({ Effect, Action, NotAction, Resource, NotResource, Condition }, policy) {
+  const rule = JSON.stringify([Effect, Condition, [Action, NotAction, Resource, NotResource].map(valuesOf)]);
+  return rule.includes("${") ? rule + parsePolicy(policy).Version : rule;
+}
+
+/** @type {(principals: unknown) => string[]} */
+function withKinds(principals) {
+  const kinds = Object.entries(typeof principals === "string" ? { AWS: principals } : (principals ?? {}));
+  return kinds.flatMap(([kind, names]) => valuesOf(names).map((name) => `${kind} ${fullName(name)}`));
 }
 
 /** The server names an account by its ARN. @type {(principal: unknown) => string} */
