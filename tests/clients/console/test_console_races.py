@@ -61,6 +61,16 @@ def test_edited_tags_spare_tags_that_were_written_meanwhile(store, s3, bucket, v
     assert s3.get_object_tagging(Bucket=bucket, Key="plan")["TagSet"] == newer
 
 
+def test_edited_tags_are_no_conflict_if_an_earlier_attempt_has_stored_them(store, s3, bucket, visit):
+    s3.put_object(Bucket=bucket, Key="plan", Tagging="public=yes")
+    console, typed = visit(store, object_view(bucket, "plan")), [{"Key": "public", "Value": "no"}]
+    console.click("Edit tags")
+    console.field("Value").fill("no")
+    s3.put_object_tagging(Bucket=bucket, Key="plan", Tagging={"TagSet": typed})
+    console.submit("Save")
+    assert s3.get_object_tagging(Bucket=bucket, Key="plan")["TagSet"] == typed
+
+
 def test_a_rename_keeps_the_original_if_the_answer_of_its_copy_is_cut_short(store, s3, bucket, visit):
     fill_bucket(s3, bucket, {"plan": b"only"})
     console = visit(store, object_view(bucket, "plan"))

@@ -40,9 +40,11 @@ async function editTags(place) {
   const tags = await readTags(place);
   const action = async (/** @type {unknown} */ _, /** @type {FormData} */ data) => {
     // Writing tags takes no condition, and naming the version would need a further right.
-    const now = await Promise.all([identify(place), readTags(place)]);
-    if (JSON.stringify(now) !== JSON.stringify([seen, tags])) throw new Error(CHANGED);
-    await save(place, data);
+    const [now, stored] = await Promise.all([identify(place), readTags(place)]);
+    const typed = typedTags(data);
+    // An attempt whose answer was lost may have stored the typed tags.
+    if (now !== seen || !(areSame(stored, tags) || areSame(stored, typed))) throw new Error(CHANGED);
+    await save(place, typed);
   };
   const rows = h("div", { class: "stack" });
   const addRow = ([name, value] = ["", ""]) => {
@@ -71,15 +73,21 @@ async function identify(place) {
   return `${head.etag} ${head["x-amz-version-id"]} ${head["last-modified"]}`;
 }
 
+/** @type {(one: string[][], other: string[][]) => boolean} */
+const areSame = (one, other) => JSON.stringify(one.toSorted()) === JSON.stringify(other.toSorted());
+
+/** @param {FormData} data */
+function typedTags(data) {
+  const [names, values] = ["name", "value"].map((field) => data.getAll(field).map((one) => edited(String(one))));
+  return names.map((name, at) => [name, values[at]]).filter(([name, value]) => name || value);
+}
+
 /**
  * @param {Place} place
- * @param {FormData} data
+ * @param {string[][]} typed
  */
-async function save(place, data) {
-  const [names, values] = ["name", "value"].map((field) => data.getAll(field).map((one) => edited(String(one))));
-  const tags = names.flatMap((name, at) =>
-    name || values[at] ? element("Tag", element("Key", name), element("Value", values[at])) : [],
-  );
+async function save(place, typed) {
+  const tags = typed.map(([name, value]) => element("Tag", element("Key", name), element("Value", value)));
   await s3("PUT", { ...place, tagging: "" }, { document: element("Tagging", element("TagSet", tags)) });
   toast("Saved the tags");
 }
