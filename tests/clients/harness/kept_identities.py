@@ -4,12 +4,28 @@ import json
 from dataclasses import asdict
 
 from .accounts import Keys, admin_cli
+from .console_http import Visitor
 from .deployment import Deployment
-from .identity import BUILT_IN, Temporary, Tenant, allow, code_of, deny, minio_admin, policy, rights_of, tags, temporary
+from .identity import (
+    BUILT_IN,
+    Temporary,
+    Tenant,
+    allow,
+    code_of,
+    deny,
+    minio_admin,
+    policy,
+    rights_of,
+    tags,
+    temporary,
+    trusting,
+)
 from .sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, PrivateAuthority, Slapd
 
 IDENTITIES_FILE = "identities.json"
 SERVICE_ACCOUNT, DISABLED_USER = Keys("narrow", "secret-of-narrow"), Keys("disabled", "secret-of-disabled")
+VIEWER = Keys("viewer", "secret-of-viewer")
+PROVIDER = "https://login.invalid"
 
 
 def keep_identities(store: Deployment) -> None:
@@ -23,8 +39,9 @@ def keep_identities(store: Deployment) -> None:
     iam.add_user_to_group(GroupName="staff", UserName="ann")
     role = tenant.role("worker", allow("s3:ListBucket"), Description="Lists", MaxSessionDuration=7_200)
     tenant.admin("role", "revoke", "worker")
-    tenant.admin("provider", "set", "https://login.invalid", "--client-id", "cairn", "--default-role", "worker")
+    tenant.admin("provider", "set", PROVIDER, "--client-id", "cairn", "--default-role", "worker")
     keep_directory(tenant)
+    keep_console_sign_ins(tenant)
     minio = minio_admin(store)
     minio.add_service_account(**asdict(SERVICE_ACCOUNT), policy=json.loads(policy(allow("s3:GetObject"))))
     minio.user_add(DISABLED_USER.access_key, DISABLED_USER.secret_key)
@@ -47,6 +64,17 @@ def keep_directory(tenant: Tenant) -> None:
         slapd.daemon.kill()
 
 
+def keep_console_sign_ins(tenant: Tenant) -> None:
+    (secret := tenant.store.directory / "client-secret").write_text("secret-of-console")
+    client = ["--client-id", "cairn", "--client-secret-file", secret, "--role", "worker", "--label", "Staff"]
+    tenant.admin("provider", "set-console", PROVIDER, *client)
+    minio_admin(tenant.store).user_add(VIEWER.access_key, VIEWER.secret_key)
+    iam = tenant.store.client("iam")
+    trust = trusting(iam.get_user(UserName=VIEWER.access_key)["User"]["Arn"])
+    iam.create_role(RoleName="viewers", AssumeRolePolicyDocument=trust)
+    admin_cli(tenant.store).call("role", "mark", "viewers", "viewer")
+
+
 def shown(store: Deployment, owner: Keys) -> list:
     details = owner.client(store, "iam").get_account_authorization_details() | {"ResponseMetadata": None}
     sign_on = [admin_cli(store).call(*words.split()) for words in ("ldap show", "provider list --account team")]
@@ -65,3 +93,7 @@ def check_identities(store: Deployment) -> None:
     assert code_of(Temporary(**kept["session"]).client(store, "sts").get_caller_identity) in (None, "ExpiredToken")
     assert rights_of(SERVICE_ACCOUNT.client(store), "encrypted", "plain/small") == "r"
     assert code_of(DISABLED_USER.client(store).list_buckets) == "InvalidAccessKeyId"
+    viewer = Visitor(store.console_url).sign_in(VIEWER, "viewers")
+    assert viewer.admin("account/list", after="").status == 200
+    assert viewer.admin("job/pause", name="usage").status == 403
+    assert viewer.send("GET", "api/sign-in").json()["providers"] == [{"url": PROVIDER, "label": "Staff"}]
