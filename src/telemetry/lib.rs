@@ -7,8 +7,12 @@ mod otlp;
 pub mod traces;
 
 use anyhow::{Context, Result};
+use tracing::{Level, Metadata};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt::format::FmtSpan;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 /// Starts to write logs to standard error.
 pub fn start(level: &str, json: bool) -> Result<()> {
@@ -21,6 +25,34 @@ pub fn start(level: &str, json: bool) -> Result<()> {
     let filter = filter.add_directive("rskafka=off".parse().expect("the directive is valid"));
     let builder =
         tracing_subscriber::fmt().with_env_filter(filter).with_span_events(FmtSpan::NONE).with_writer(std::io::stderr);
-    let started = if json { builder.json().try_init() } else { builder.with_ansi(false).try_init() };
+    let quiet_stop = filter_fn(|event| !reports_stopped_member(event));
+    let started = if json {
+        builder.json().finish().with(quiet_stop).try_init()
+    } else {
+        builder.with_ansi(false).finish().with(quiet_stop).try_init()
+    };
     started.map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
+}
+
+/// Returns whether openraft reports that a heartbeat or an append has found its member stopped. These two modules log
+/// no other error. That is normal during a stop, and a member that fails logs its own error.
+fn reports_stopped_member(event: &Metadata<'_>) -> bool {
+    *event.level() == Level::ERROR
+        && matches!(event.target(), "openraft::core::heartbeat::worker" | "openraft::raft::stream_append")
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::level_filters::LevelFilter;
+    use tracing::{Level, enabled};
+
+    #[test]
+    fn a_late_heartbeat_or_append_is_no_error_but_a_failed_member_is() {
+        super::start("warn", false).unwrap();
+        assert!(!enabled!(target: "openraft::core::heartbeat::worker", Level::ERROR));
+        assert!(!enabled!(target: "openraft::raft::stream_append", Level::ERROR));
+        assert!(enabled!(target: "openraft::core::heartbeat::worker", Level::WARN));
+        assert!(enabled!(target: "openraft::core::raft_core", Level::ERROR));
+        assert_eq!(LevelFilter::current(), LevelFilter::WARN);
+    }
 }
