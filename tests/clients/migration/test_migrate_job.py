@@ -136,7 +136,11 @@ def test_a_slow_key_holds_back_only_its_cursor_and_is_copied_after_a_kill(own_ca
         assert line["versions_per_second"] > 0 and line["seconds_left"] > 0
         own_cairn.kill()
     proxy.requests.clear()
+    # The killed replicator leaves the roster a little later. That begins an epoch, which lists its open ranges again.
+    proxy.down()
     own_cairn.start()
+    wait_until(lambda: own_cairn.daemon.log().count("is member 1 of 1") >= 2, "the new replicator is alone")
+    proxy.up()
     assert migration.wait_for(state="following")["copied_versions"] == len(MANY)
     assert arrived(own_cairn, many) == MANY
     assert {request.key for request in proxy.seen(is_download)} == {MANY[300]}
