@@ -1,6 +1,7 @@
 """A migration checks each body, publishes no bad one, and resumes large ones."""
 
 import hashlib
+import lzma
 import os
 from dataclasses import replace
 
@@ -25,6 +26,13 @@ def checksums_of(store, bucket, key):
 
 def evidence(line):
     return {name: count for name, count in line["proof"]["bodies"].items() if count}
+
+
+def crc64_xz(data):
+    """Takes the checksum from an xz stream, where it stands before the index and the footer of 12 bytes."""
+    stream = lzma.compress(data, check=lzma.CHECK_CRC64, preset=0)
+    index_bytes = 4 * (int.from_bytes(stream[-8:-4], "little") + 1)
+    return int.from_bytes(stream[: -12 - index_bytes][-8:], "little")
 
 
 def test_checksums_and_parts_are_kept(migrate, cairn, minio, proxy):
@@ -68,6 +76,31 @@ def test_multipart_objects_arrive_from_stores_with_other_habits(migrate, cairn, 
     assert evidence(migration.finish()) == {"checksum": 2, "size_only": 3}
     assert migration.differences(ignore=["etag"]) == []
     assert {key: one[0]["etag"].strip('"') for key, one in listed_versions(cairn, bucket).items()} == real | shown
+
+
+@pytest.mark.parametrize("vendor", ["oss", "cos"])
+def test_bodies_from_oss_and_cos_must_match_their_crc64(migrate, cairn, minio, proxy, vendor):
+    bucket, old = new_bucket(minio), without_checksums(minio)
+    bodies = {"whole": os.urandom(100_000), "pieces": os.urandom(65) * (LARGE // 65)}
+    for key, body in bodies.items():
+        old.put_object(Bucket=bucket, Key=key, Body=body)
+    bodies["parts"] = put_in_parts(old, bucket, "parts", TWO_PARTS)
+
+    def promise(sums):
+        return proxy.rewrite(
+            lambda request, answer: answer.headers.update({f"x-{vendor}-hash-crc64ecma": str(sums[request.key])}),
+            lambda request: request.key in sums,
+        )
+
+    true = {key: crc64_xz(body) for key, body in bodies.items()}
+    with promise({key: crc ^ 1 for key, crc in true.items()}):
+        migration = migrate.start(proxy, bucket)
+        found = reasons(migration.wait())
+        assert {key for key, reason in found.items() if "CRC-64" in reason} == bodies.keys(), found
+        assert listed_versions(cairn, bucket) == {}
+    with promise(true):
+        assert evidence(migration.finish()) == {"checksum": 3}
+    assert migration.differences() == []
 
 
 @pytest.mark.parametrize(("fault", "words"), [("cut_body", "cut short"), ("corrupt_body", "damaged")])

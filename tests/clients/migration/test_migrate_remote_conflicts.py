@@ -11,6 +11,7 @@ from harness.errors import refused
 from harness.foreign_stores import new_bucket
 from harness.migration import Migrate, remote_cli
 from harness.remote_route import RemoteRoute, disable_all, history, replicate, tag, tags, write
+from harness.waiting import wait_until
 
 
 @pytest.fixture
@@ -121,6 +122,27 @@ def test_all_changes_during_an_upload_reach_the_source(proxy, migrate, s3, minio
         route.wait("catching-up", lag_versions=1)
     route.wait()
     assert (tags(minio, bucket, "a"), route.differences()) == (["new"], {})
+
+
+@pytest.mark.parametrize("versioned", [False, True])
+def test_write_back_catches_up_after_its_queue_has_overflowed(own_cairn, minio, proxy, versioned):
+    own_cairn.settings["CAIRN_FEED_SPACE"] = "64KiB"
+    bucket, s3 = new_bucket(minio, versioned=versioned), own_cairn.start().s3()
+    for key in ("deleted", "overwritten", "untouched"):
+        write(minio.s3(), bucket, key, b"old")
+    migration, route = write_back(Migrate(own_cairn), proxy, bucket)
+    migration.wait()
+    route.wait()
+    proxy.down()
+    changes = {"deleted": None, "overwritten": b"new"} | {f"{number:0200}": b"new" for number in range(400)}
+    for key, body in changes.items():
+        write(s3, bucket, key, body)
+    wait_until(lambda: route.wait("unreachable")["lag_versions"] < len(changes), "the feed is cut")
+    proxy.up()
+    copies = route.settled()
+    assert {key: copies.get(key, [None])[-1] for key in changes} == changes
+    assert copies == history(own_cairn, bucket)
+    assert migration.finish()["state"] == "finished"
 
 
 def test_a_repeated_repair_continues_its_upload(proxy, migrate, cairn, s3, minio):
