@@ -30,7 +30,6 @@ from harness.signing import Signer, plain
 from harness.synthetic_source import SyntheticSource
 
 SMALL_BYTES, LARGE_BYTES = 4 * 1024, 64 * 1024 * 1024
-ROUND_TRIP_SECONDS = 0.1
 POLL_SECONDS = 0.05
 READERS = 2 * 64
 COPY_SECONDS_MAX = 2 * 3600
@@ -145,13 +144,13 @@ def rate_of_source(source: SyntheticSource, count: int) -> float:
 
 def measure_replicators(minio: Minio, options: argparse.Namespace) -> Iterator[Figure]:
     rates, count = {1: [], 2: []}, options.small * 2
-    with closing(SyntheticSource(minio, keys=count, size=SMALL_BYTES)) as source, source.delay(ROUND_TRIP_SECONDS):
+    with closing(SyntheticSource(minio, keys=count, size=SMALL_BYTES)) as source, source.delay(options.delay / 1000):
         alone = rate_of_source(source, count // 4)
         for replicators in list(rates) * options.rounds:
             with new_cluster(replicators) as cluster:
                 rates[replicators].append(rate_of_migration(cluster, source, source.bucket, count))
     one, two = map(statistics.median, rates.values())
-    detail = f"{two:.0f}/s; one: {one:.0f}/s; the source alone: {alone:.0f}/s"
+    detail = f"{two:.0f}/s at {options.delay} ms; one: {one:.0f}/s; the source alone: {alone:.0f}/s"
     yield Figure("two replicators", f"{two / one:.2f}", ">= 1.7", two / one >= 1.7, detail)
 
 
@@ -200,6 +199,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--small", type=int, default=10_000, help="the number of objects of 4 KiB")
     parser.add_argument("--large", type=int, default=32, help="the number of objects of 64 MiB")
     parser.add_argument("--rounds", type=int, default=3, help="the number of copies for each rate")
+    parser.add_argument("--delay", type=int, default=100, help="the round trip of `replicators`, in milliseconds")
     parser.add_argument("--keys", type=int, default=1_000_000, help="the keys of the larger source of `memory`")
     parser.add_argument("--turns", type=int, default=60, help="the number of loads on each server of `others`")
     parser.add_argument("--baseline", help="a binary without migrations, for the second server of `others`")
