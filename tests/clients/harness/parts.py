@@ -45,6 +45,7 @@ CORE_SCENARIOS = {
     "test_format_0.py::test_cluster_up_converts_its_cluster_and_makes_the_certificates",
     "test_restore.py::test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated",
     "test_certificates.py::test_a_removed_node_is_refused_until_its_name_is_readmitted",
+    "test_certificates.py::test_every_method_command_and_query_has_a_row_in_the_table_of_rights",
     "test_upgrade.py::test_a_server_can_go_back_until_it_finishes_its_upgrade_by_itself",
     "test_regions.py::test_the_five_commands_of_the_manual_link_two_fresh_servers",
     "test_regions.py::test_a_version_arrives_with_everything_that_it_has",
