@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cairn_catalog::query::VersionCursor;
 use cairn_catalog::rows::{VersionName, VersionRow};
-use cairn_remotes::{Extent, Fault, ListQuery, Listed, Versions, printable};
+use cairn_remotes::{Extent, Fault, ListQuery, Listed, Versions};
 use cairn_runtime::boxed;
 use cairn_types::s3::ETagKind;
 use cairn_types::{DigestBuilder, ObjectKey, VersionId, VersionOrder};
 use futures::TryStreamExt;
 
-use super::nesting::Nesting;
 use super::plan::{Entry, InHand, KeyState};
 use super::{Outbound, survey};
 use crate::compare::DifferenceKind;
@@ -132,18 +131,6 @@ impl Outbound {
             found.extend(deviation.map(|deviation| (version.order, deviation)));
         }
         Ok(Examined { versions, deviations: found.into_values().collect() })
-    }
-
-    /// Returns why no listing shows a key that the remote holds. A restore would miss that key.
-    async fn explain_hidden(&self, state: &KeyState) -> Result<Option<String>, SiteError> {
-        if self.nesting != Nesting::Hides || state.entries.is_empty() {
-            return Ok(None);
-        }
-        let above = self.object_above(&state.remote_key).await?;
-        if above.is_none() {
-            self.note_folders_of(&state.remote_key);
-        }
-        Ok(above.map(|name| format!("the remote lists nothing below its object '{}'", printable(name))))
     }
 
     async fn examine_echo(&self, state: &KeyState, echo: &VersionRow, is_deep: bool) -> Result<Deviation, SiteError> {

@@ -1,4 +1,5 @@
-//! Keeps the keys `a` and `a/b` from meeting at a server that stores objects in folders.
+//! Keeps the keys `a` and `a/b` from meeting at a server that stores objects in folders, and notices if they
+//! have met nevertheless.
 
 use cairn_remotes::{CallError, ListQuery, ObjectName, Refusal, Versions, printable};
 use cairn_runtime::boxed;
@@ -6,8 +7,9 @@ use cairn_types::ObjectKey;
 use http::Method;
 
 use super::Outbound;
+use super::plan::KeyState;
 use super::survey::read_failed;
-use crate::site::{SiteError, reason};
+use crate::site::{SiteError, SiteRefusal, reason};
 
 /// The server's way with the keys `a` and `a/b`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,8 +58,55 @@ impl Outbound {
         self.folders.lock().extend(self.nesting.folders_of(key).into_iter().map(str::to_owned));
     }
 
+    /// Returns why no listing shows a key that the remote holds. A restore would miss that key.
+    #[boxed]
+    pub(super) async fn explain_hidden(&self, state: &KeyState) -> Result<Option<String>, SiteError> {
+        if self.nesting != Nesting::Hides || state.entries.iter().all(|entry| entry.is_marker) {
+            return Ok(None);
+        }
+        for name in self.nesting.folders_of(&state.remote_key) {
+            let is_folder = self.folders.lock().contains(name);
+            if !is_folder && self.hides_keys_below(name).await? {
+                return Ok(Some(format!("the remote lists nothing below its object '{}'", printable(name))));
+            }
+        }
+        self.note_folders_of(&state.remote_key);
+        Ok(None)
+    }
+
+    /// Judges a folder that is known to hold a key. Its listing helps if the access key may not read the object `name`.
+    async fn hides_keys_below(&self, name: &str) -> Result<bool, SiteError> {
+        if self.is_object(name).await.map_err(|error| read_failed(&error))? {
+            return Ok(true);
+        }
+        match self.has_keys_below(name).await {
+            Err(SiteError::Refused(_)) => Ok(false),
+            has_keys => Ok(!has_keys?),
+        }
+    }
+
+    /// Refuses the changes that need the history of a key which HEAD has found but its listing lacks. A plan would
+    /// send the older versions again, and would count their removals as done.
+    pub(super) fn refuse_hidden_history(&self, state: &mut KeyState) {
+        if self.nesting != Nesting::Hides || !state.keeps_history || !state.remote_key.contains('/') {
+            return;
+        }
+        let current = state.versions.iter().position(|version| state.counterpart(version).is_some());
+        let unknown = match current {
+            Some(at) => &state.versions[..at],
+            // The first write of a client goes on top of the source's own object.
+            None if state.writes_back.is_some() && state.entries.iter().any(|top| !top.is_from(state.bucket)) => &[],
+            None => &state.versions[..],
+        };
+        let removed = state.removals.iter().map(|removal| removal.name.order);
+        let message = "the remote does not list this key's versions: remove the object that has the name of its folder";
+        for order in unknown.iter().map(|version| version.order).chain(removed) {
+            state.refused.insert(order, SiteRefusal::new(reason::DST_KEY_NOT_SUPPORTED, message));
+        }
+    }
+
     /// Returns an object whose name `key` needs for a folder.
-    pub(super) async fn object_above<'k>(&self, key: &'k str) -> Result<Option<&'k str>, SiteError> {
+    async fn object_above<'k>(&self, key: &'k str) -> Result<Option<&'k str>, SiteError> {
         for name in self.nesting.folders_of(key) {
             let is_folder = self.folders.lock().contains(name);
             if !is_folder && self.is_object(name).await.map_err(|error| read_failed(&error))? {

@@ -103,7 +103,7 @@ impl Outbound {
             return Ok(());
         };
         let mut bytes = done.values().sum();
-        for (order, outcome) in outcomes {
+        for (order, outcome) in &mut *outcomes {
             let result = match (state.refusal_of(*order), state.version(*order)) {
                 // The removal is a change of its own.
                 (Some(refusal), _) if refusal.reason == reason::SRC_OBJECT_NOT_FOUND => Ok(()),
@@ -126,6 +126,21 @@ impl Outbound {
             let is_settled =
                 |order: VersionOrder| (!state.keeps_history || order.time >= since) && !is_contested(order);
             self.abort_upload_of(key, &is_settled).await?;
+            self.refuse_hidden_copies(&state, outcomes).await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps versions set aside while a backup hides their copies. A comparison hands such a key over as missing.
+    async fn refuse_hidden_copies(&self, state: &KeyState, outcomes: &mut Outcomes) -> Result<(), SiteError> {
+        if state.writes_back.is_none()
+            && let Some(message) = self.explain_hidden(state).await?
+        {
+            for (order, outcome) in outcomes {
+                if state.version(*order).is_some() && matches!(outcome, ShipOutcome::Delivered { .. }) {
+                    *outcome = ShipOutcome::Refused(SiteRefusal::new(reason::DST_KEY_NOT_SUPPORTED, &message));
+                }
+            }
         }
         Ok(())
     }

@@ -43,8 +43,12 @@ impl Outbound {
                 return Ok(state);
             }
         }
-        self.read_entries(&mut state, since).await?;
+        let exists = !is_described || !state.entries.is_empty();
+        let is_listed = self.read_entries(&mut state, since).await?;
         self.read_own(&mut state, since).await?;
+        if exists && !is_listed {
+            self.refuse_hidden_history(&mut state);
+        }
         Ok(state)
     }
 
@@ -75,7 +79,8 @@ impl Outbound {
         Entry { stored, provenance, head, ..Entry::default() }
     }
 
-    async fn read_entries(&self, state: &mut KeyState, since: u64) -> Result<(), SiteError> {
+    /// Returns whether the listing has the key.
+    async fn read_entries(&self, state: &mut KeyState, since: u64) -> Result<bool, SiteError> {
         let versions = if state.keeps_history { Versions::All } else { Versions::Current };
         let listed = self.remote(0).await.versions_of(&state.remote_key, versions).await;
         let (listed, mut entries) = (listed.map_err(|error| read_failed(&error))?, Vec::new());
@@ -93,7 +98,7 @@ impl Outbound {
             entries.reverse();
             state.entries = entries;
         }
-        Ok(())
+        Ok(!listed.is_empty())
     }
 
     /// Returns `None` if the version is gone.

@@ -1,6 +1,7 @@
 """Replication to a remote spares later changes and other objects there. `resync` stands for the daily comparison."""
 
 import subprocess
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from harness.accounts import AdminCli
 from harness.bucket_comparison import listed_versions
 from harness.errors import refused
+from harness.fault_proxy import about, is_write
 from harness.foreign_stores import new_bucket
 from harness.migration import Migrate, remote_cli
 from harness.remote_route import RemoteRoute, disable_all, history, replicate, tag, tags, write
@@ -278,6 +280,90 @@ def test_verify_names_a_copy_that_a_delete_marker_hides_from_minios_listings(mig
     route.wait()
     write(minio.s3(), route.copy, "a", b"1", None)
     assert route.differences() == {"a/b": "missing"}
+
+
+@contextmanager
+def hidden_by_a(route, minio):
+    """Lets another client's object `a` hide the keys below `a/`."""
+    (version,) = write(minio.s3(), route.copy, "a", b"1")
+    assert route.copies() == {"a": [b"1"]}
+    yield
+    minio.s3().delete_object(Bucket=route.copy, Key="a", VersionId=version or "null")
+
+
+def wait_for_refusal(route, versions):
+    route.wait("failing", set_aside=versions)
+    assert "DstKeyNotSupported" in route.text("failures")
+
+
+@pytest.mark.parametrize("may_read_a", [True, False])
+@pytest.mark.parametrize("key", ["a/b", "a/b/c"])
+@pytest.mark.parametrize("bodies", [[b"1"], [b"1", None, b"2"]], ids=["unversioned", "versioned"])
+def test_a_route_fails_while_minio_hides_a_copy(migrate, cairn, s3, minio, proxy, bodies, key, may_read_a):
+    route = replicate(migrate, new_bucket(cairn, versioned=len(bodies) > 1), proxy, "--deletes")
+    write(s3, route.bucket, key, *bodies)
+    route.wait()
+    if not may_read_a:
+        proxy.refuse(403, "AccessDenied", about("a"))
+    with hidden_by_a(route, minio):
+        assert route.differences() == {key: "missing"}
+        route.text("resync")
+        wait_for_refusal(route, len(bodies))
+    assert route.settled() == {key: bodies}
+
+
+@pytest.mark.parametrize("bodies", [[b"1", b"2", b"3"], [b"1", b"2", None]], ids=["object", "marker"])
+@pytest.mark.parametrize("removed", [0, 2])
+def test_the_delete_of_a_hidden_version_waits_until_minio_lists_it(migrate, cairn, s3, minio, bodies, removed):
+    route = replicate(migrate, new_bucket(cairn, versioned=True), minio, "--deletes")
+    ids = write(s3, route.bucket, "a/b", *bodies)
+    route.wait()
+    with hidden_by_a(route, minio):
+        s3.delete_object(Bucket=route.bucket, Key="a/b", VersionId=ids[removed])
+        wait_for_refusal(route, 1)
+    assert route.settled() == history(cairn, route.bucket)
+
+
+def test_the_tag_of_a_hidden_version_waits_but_a_new_version_arrives(migrate, cairn, s3, minio):
+    route = replicate(migrate, new_bucket(cairn, versioned=True), minio)
+    oldest, _ = write(s3, route.bucket, "a/b", b"1", b"2")
+    route.wait()
+    with hidden_by_a(route, minio):
+        tag(s3, route.bucket, "a/b", "late", VersionId=oldest)
+        wait_for_refusal(route, 1)
+        write(s3, route.bucket, "a/b", b"3")
+        wait_until(lambda: minio.s3().get_object(Bucket=route.copy, Key="a/b")["Body"].read() == b"3", "it arrives")
+    assert route.settled() == {"a/b": [b"1", b"2", b"3"]}
+
+
+def test_a_repair_does_not_send_hidden_versions_again(migrate, cairn, s3, minio, proxy):
+    route = replicate(migrate, new_bucket(cairn, versioned=True), proxy)
+    write(s3, route.bucket, "a/b", b"1", b"2")
+    route.wait()
+    write(minio.s3(), route.copy, "a", b"1")
+    proxy.requests.clear()
+    assert route.differences("--repair") == {"a/b": "missing"}
+    assert not proxy.seen(is_write)
+
+
+def test_a_comparison_finds_nested_keys_that_two_replicators_sent_at_once(own_cluster, foreign, proxy_to):
+    own_cluster.storage_count, own_cluster.gateway_count, own_cluster.replicator_count = 3, 1, 2
+    cluster, proxy = own_cluster.start(), proxy_to(foreign)
+    route = replicate(Migrate(cluster), new_bucket(cluster), proxy)
+    wait_until(lambda: all(f"member {n} of 2" in cluster.logs() for n in (1, 2)), "both are on the roster")
+    route.wait()
+    # The keys are in the lanes 4 and 7, so each replicator sends one.
+    with proxy.hold(is_write, times=1) as held:
+        write(cluster.s3(), route.bucket, "a/b", b"1")
+        held.wait()
+        write(cluster.s3(), route.bucket, "a", b"1")
+        wait_until(lambda: "a" in route.copies(), "the other replicator has sent its key")
+    wait_until(lambda: held.hits[0].status == 200, "the remote has accepted both keys")
+    route.wait(lag_versions=0)
+    (lost,) = {"a", "a/b"} - route.copies().keys()
+    route.text("resync")
+    route.wait_for_failures({lost: "DstKeyNotSupported"})
+    assert route.differences() == {lost: "missing"}
 
 
 def test_a_plain_rule_towards_the_source_of_a_migration_is_refused_under_each_name(migrate, cairn, minio):
