@@ -76,8 +76,8 @@ impl Outbound {
 
     /// Judges a folder that is known to hold a key. Its listing helps if the access key may not read the object `name`.
     async fn hides_keys_below(&self, name: &str) -> Result<bool, SiteError> {
-        if self.is_object(name).await.map_err(|error| read_failed(&error))? {
-            return Ok(true);
+        if let Some(is_object) = self.is_object(name).await.map_err(|error| read_failed(&error))? {
+            return Ok(is_object);
         }
         match self.has_keys_below(name).await {
             Err(SiteError::Refused(_)) => Ok(false),
@@ -109,24 +109,25 @@ impl Outbound {
     async fn object_above<'k>(&self, key: &'k str) -> Result<Option<&'k str>, SiteError> {
         for name in self.nesting.folders_of(key) {
             let is_folder = self.folders.lock().contains(name);
-            if !is_folder && self.is_object(name).await.map_err(|error| read_failed(&error))? {
+            if !is_folder && self.is_object(name).await.map_err(|error| read_failed(&error))? == Some(true) {
                 return Ok(Some(name));
             }
         }
         Ok(None)
     }
 
+    /// Returns `None` if the remote does not tell: an access key that is limited to `a/` gets 403 for `a`.
     #[boxed]
-    async fn is_object(&self, name: &str) -> Result<bool, CallError> {
+    async fn is_object(&self, name: &str) -> Result<Option<bool>, CallError> {
         match self.remote(0).await.open(&ObjectName::latest(name).call(Method::HEAD)).await {
-            // An access key that is limited to `a/` gets 403 for `a`.
-            Err(CallError::Refused(Refusal { status: 403 | 404, is_delete_marker: false, .. })) => Ok(false),
+            Err(CallError::Refused(Refusal { status: 403, is_delete_marker: false, .. })) => Ok(None),
+            Err(CallError::Refused(Refusal { status: 404, is_delete_marker: false, .. })) => Ok(Some(false)),
             // SeaweedFS also answers for a folder.
-            Ok(answer) if !answer.headers().contains_key("etag") => Ok(false),
+            Ok(answer) if !answer.headers().contains_key("etag") => Ok(Some(false)),
             Ok(_) | Err(CallError::Refused(Refusal { status: 400..=405, .. })) => {
                 let versions = self.remote(0).await.versions_of(name, Versions::All).await?;
                 let mut ids = versions.iter().map(|version| version.version_id.as_deref().unwrap_or_default());
-                Ok(ids.any(|id| self.nesting == Nesting::Hides || id.is_empty()))
+                Ok(Some(ids.any(|id| self.nesting == Nesting::Hides || id.is_empty())))
             }
             Err(error) => Err(error),
         }

@@ -137,7 +137,9 @@ impl Outbound {
             && let Some(message) = self.explain_hidden(state).await?
         {
             for (order, outcome) in outcomes {
-                if state.version(*order).is_some() && matches!(outcome, ShipOutcome::Delivered { .. }) {
+                // The feed makes no such check, so the row of an overwritten version stands in for its successor.
+                let version = if state.keeps_history { state.version(*order) } else { state.versions.last() };
+                if version.is_some() && matches!(outcome, ShipOutcome::Delivered { .. }) {
                     *outcome = ShipOutcome::Refused(SiteRefusal::new(reason::DST_KEY_NOT_SUPPORTED, &message));
                 }
             }

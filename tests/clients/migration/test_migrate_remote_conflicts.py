@@ -336,6 +336,20 @@ def test_the_tag_of_a_hidden_version_waits_but_a_new_version_arrives(migrate, ca
     assert route.settled() == {"a/b": [b"1", b"2", b"3"]}
 
 
+def test_an_overwrite_of_a_hidden_version_does_not_end_its_failure(migrate, cairn, s3, minio, proxy):
+    route = replicate(migrate, new_bucket(cairn), proxy)
+    write(s3, route.bucket, "a/b", b"1")
+    route.wait()
+    with hidden_by_a(route, minio):
+        route.text("resync")
+        wait_for_refusal(route, 1)
+        write(s3, route.bucket, "a/b", b"2")
+        proxy.requests.clear()
+        wait_until(lambda: len(proxy.seen(about("a"))) >= 2, "the replicator has looked twice more")
+        route.wait("failing")
+    assert route.settled() == {"a/b": [b"2"]}
+
+
 def test_a_repair_does_not_send_hidden_versions_again(migrate, cairn, s3, minio, proxy):
     route = replicate(migrate, new_bucket(cairn, versioned=True), proxy)
     write(s3, route.bucket, "a/b", b"1", b"2")
