@@ -6,6 +6,8 @@ The test cases are in the package `bad_inputs`. Each belongs to a "row", which i
 Reading an arena back takes 15 or more calls. On a single server, the test therefore reads once after each row. On a
 cluster, and with `--full-form`, it reads after each case."""
 
+import base64
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -79,7 +81,9 @@ def test_a_bad_request_gets_its_error_and_changes_nothing(request, store, arenas
     watched = arenas(bad.arena)
     watched.suspects.append(bad.id())
     response = answer_to(bad.request(watched.arena), watched.arena)
-    if bad.head:
+    if bad.is_oss():
+        assert_oss_error(response, bad)
+    elif bad.head:
         assert (response.status, response.body) == (bad.status, b""), response
         assert response.header("x-amz-request-id"), response
     else:
@@ -114,8 +118,19 @@ def assert_error_shape(response):
     assert root.findtext("HostId") == response.header("x-amz-id-2"), response
 
 
+def assert_oss_error(response, bad):
+    """Checks status and code, and that the error is in the OSS dialect. HEAD gets the document in a header."""
+    if not response.body:
+        response = replace(response, body=base64.b64decode(response.header("x-oss-err") or ""))
+    assert (response.status, response.error_code()) in [(bad.status, code) for code in bad.codes()], response
+    root = response.xml()
+    assert root.tag == "Error" and root.findtext("Message") and root.findtext("HostId"), response
+    assert root.findtext("RequestId") == response.header("x-oss-request-id"), response
+    assert not [name for name, _ in response.headers if name.startswith("x-amz-")], response
+
+
 def test_every_row_has_a_test_or_a_reason_for_having_none():
-    covered = {bad.row for bad in TABLE}
+    covered = {bad.row for bad in TABLE if not bad.is_oss()}
     assert covered - {0} | NO_CLIENT_TEST.keys() | IN_OTHER_FILES.keys() == set(ROWS)
     assert not covered & NO_CLIENT_TEST.keys() and not IN_OTHER_FILES.keys() & NO_CLIENT_TEST.keys()
 

@@ -3,10 +3,18 @@
 A case is a function that takes an `Arena` and returns the request to send. Each case belongs to a row. A row is one
 kind of bad input, and has a number. For example, row 18 is a body with a wrong hash, and `pytest -k row18` runs its
 cases. Row 0 holds the common errors that every S3 client encounters.
+
+The cases in the modules `oss_*` must be answered in the OSS dialect. Each of these modules is a row of its own, so
+`pytest -k oss_signatures` runs one:
+
+    @oss_case(404, "NoSuchKey")
+    def missing_key(a):
+        return a.oss("GET", "missing")
 """
 
 from dataclasses import dataclass, field, replace
 
+from harness.oss_signing import oss_signer
 from harness.raw_http import Request
 from harness.signing import plain, streaming_put
 
@@ -91,6 +99,14 @@ class Arena:
     def signed_put(self, key="object", **options):
         return self.sign(self.put(key, **options))
 
+    @property
+    def oss_signer(self):
+        return oss_signer(self.store)
+
+    def oss(self, method, key="object", **options):
+        """Returns a request with OSS's signature V4. It takes the arguments of `request`."""
+        return self.oss_signer.sign(self.request(method, key, **options))
+
     def stream(self, chunks, *arguments, **wrong):
         """Returns a signed PUT with an aws-chunked body. `wrong` holds options of `streaming_put` that add faults."""
         request = Request("PUT", self.path(), [], [("Host", self.store.host)])
@@ -113,7 +129,7 @@ class Case:
     `code` is a tuple of codes if the request breaks two rules at once. `arena` is the kind of arena, see arenas.py.
     """
 
-    row: int
+    row: int | str
     name: str
     build: object
     status: int
@@ -124,7 +140,11 @@ class Case:
 
     def id(self):
         """Returns the name of the case in pytest's report."""
-        return f"row{self.row}-{self.name}" + ("-HEAD" if self.head else "")
+        row = self.row if self.is_oss() else f"row{self.row}"
+        return f"{row}-{self.name}" + ("-HEAD" if self.head else "")
+
+    def is_oss(self):
+        return isinstance(self.row, str)
 
     def request(self, arena):
         """Builds the request to send."""
@@ -151,6 +171,11 @@ def case(row, status, code, each=None, head=False, check=None, arena="plain"):
         return build
 
     return enter
+
+
+def oss_case(status, code, **options):
+    """Like `case`, for a request in the OSS dialect. The row is the name of the case's module."""
+    return lambda build: case(build.__module__.rpartition(".")[2], status, code, **options)(build)
 
 
 def bind(build, each):
