@@ -52,6 +52,9 @@ pub const METERING_FORMAT: FormatNumber = FormatNumber(2);
 /// renamed object get the bucket's default retention and default encryption.
 pub const GUARDS_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, a version can be a symlink or appendable.
+pub const OBJECT_KINDS_FORMAT: FormatNumber = FormatNumber(2);
+
 /// From this format on, the shards enforce the quotas of buckets and accounts.
 pub const QUOTA_FORMAT: FormatNumber = FormatNumber(2);
 

@@ -88,7 +88,10 @@ impl Importer {
             return Err(ArrivalError::ObjectLockOff.into());
         }
         let class = if head.class.is_empty() { &entry.class } else { &head.class };
+        let provenance = self.provenance_of(entry, head);
+        let link = provenance.as_ref().filter(|_| head.size == Some(0));
         let meta = ObjectMeta {
+            symlink_target: link.and_then(|original| original.symlink_target.clone()),
             owner: self.bucket().access.owner.clone(),
             class: class_of(class).filter(|_| self.is_s3() || !class.is_empty()).unwrap_or(settings.default_class),
             headers: head.headers.clone(),
@@ -102,7 +105,7 @@ impl Importer {
             acl: if self.migration().acls { self.acl_of(entry).await?.map(|acl| acl.encode()) } else { None },
             ..ObjectMeta::default()
         };
-        Ok(Description { meta, provenance: self.provenance_of(entry, head) })
+        Ok(Description { meta, provenance })
     }
 
     /// Returns the provenance, unless somebody has written other bytes with the old metadata.

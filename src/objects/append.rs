@@ -123,7 +123,7 @@ impl Objects {
         };
         let command = AppendObject {
             scope: scope.clone(),
-            versioning: bucket.versioning,
+            versioning: bucket.versioning_of(&[&append.key]),
             precondition: append.precondition.clone(),
             offset: append.offset,
             source: source.map(|source| -> VersionOrder { source.order }),
@@ -131,6 +131,7 @@ impl Objects {
             part: staged.part_facts(append.checksum.as_ref(), entropy),
             meta: append.meta.clone(),
             body: staged.body(),
+            appendable: staged.is_appendable(),
             encryption_salt: staged.salt(),
             upload: self.0.new_upload_id(),
             checked: bucket.checked.clone(),

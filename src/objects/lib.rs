@@ -60,6 +60,7 @@ pub use reencode::ReencodeError;
 pub use rename::RenameRequest;
 pub use settings::{Settings, SettingsError};
 pub use stage::{BodySeal, Measured, SealedETag, StageTarget, Staged, VerifiedChecksum};
+pub use tiered::KeepCopy;
 pub use transition::TransitionError;
 pub use update::UpdateRequest;
 pub use upload::{CompleteParts, ListedUploadPart, NewUpload, PutPart, UploadPartPage, UploadParts};

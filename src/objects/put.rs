@@ -60,6 +60,7 @@ impl Objects {
             facts: staged.body_facts(put.checksum.as_ref(), &self.0.context.entropy),
             meta: put.meta,
             body: staged.body(),
+            appendable: staged.is_appendable(),
             checked: bucket.checked.clone(),
             ..PublishVersion::default()
         };

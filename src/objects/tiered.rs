@@ -22,23 +22,34 @@ use crate::objects::Objects;
 use crate::read::{OpenVersion, TierFailure, TierRange, TierReader};
 use crate::stage::StageTarget;
 
+/// How long a temporary copy stays after it is complete.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum KeepCopy {
+    /// A number of whole days is prolonged to the following midnight UTC.
+    AtLeast(Duration),
+    Exactly(Duration),
+}
+
 impl Objects {
     /// Lets the data path read from tiers. Only the first call has an effect.
     pub fn read_tiers_with(&self, reader: Arc<dyn TierReader>) {
         self.0.tiers.get_or_init(|| reader);
     }
 
-    /// Asks for a temporary copy of an archived version. `keep` counts from the moment when the copy is complete.
+    /// Asks for a temporary copy of an archived version.
     #[boxed]
     pub async fn restore(
         &self,
         bucket: &BucketView,
         key: &ObjectKey,
         order: VersionOrder,
-        keep: Duration,
+        keep: KeepCopy,
     ) -> Result<Restoring, ObjectError> {
+        let ends_exactly = matches!(keep, KeepCopy::Exactly(_));
+        let (KeepCopy::AtLeast(keep) | KeepCopy::Exactly(keep)) = keep;
         let (scope, keep_millis) = (bucket.key_scope(key), u64::try_from(keep.as_millis()).unwrap_or(u64::MAX));
-        let command = RestoreVersion { scope: scope.clone(), order, keep_millis, ..RestoreVersion::default() };
+        let command =
+            RestoreVersion { scope: scope.clone(), order, keep_millis, ends_exactly, ..RestoreVersion::default() };
         self.0.submit(scope, command, None).await
     }
 

@@ -4,7 +4,9 @@ use std::fmt;
 
 use bytes::Bytes;
 use cairn_catalog::limits::FOREIGN_ID_BYTES_MAX;
-use cairn_types::{BucketId, ClusterId, ForeignId, UnixMillis, VersionId};
+use cairn_s3::address::percent_decode;
+use cairn_s3::auth::uri_encode_path;
+use cairn_types::{BucketId, ClusterId, ForeignId, ObjectKey, UnixMillis, VersionId};
 use sha2::{Digest, Sha256};
 
 use crate::head::{ObjectHead, md5_from_hex, unquoted};
@@ -17,6 +19,9 @@ const NAMES: [&str; 4] = ["cairn-bucket", "cairn-etag", "cairn-last-modified", "
 
 /// The name of a value that is present only for an opaque ETag.
 const OPAQUE: &str = "cairn-opaque-etag";
+
+/// The name of a value that is present only for a symlink.
+const SYMLINK_TARGET: &str = "cairn-symlink-target";
 
 /// The name of the digest of the copy's key and size.
 const KEY_DIGEST: &str = "cairn-key-digest";
@@ -56,6 +61,8 @@ pub struct Provenance {
     pub etag: String,
     /// Whether the ETag only looks like an MD5, as with SSE-KMS. A real MD5 shows whether the copy was changed since.
     pub has_opaque_etag: bool,
+    /// Set if the version is a symlink. Its copy is an empty object.
+    pub symlink_target: Option<ObjectKey>,
 }
 
 impl Provenance {
@@ -92,6 +99,10 @@ impl Provenance {
             modified: UnixMillis(modified?.parse().ok().filter(|millis| *millis <= LATEST_MILLIS)?),
             etag: Some(unquoted(etag?)).filter(|etag| !etag.is_empty())?,
             has_opaque_etag: value(OPAQUE).is_some(),
+            symlink_target: match value(SYMLINK_TARGET) {
+                Some(text) => Some(ObjectKey::parse(percent_decode(text).ok()?.into_owned()).ok()?),
+                None => None,
+            },
         })
     }
 
@@ -107,6 +118,9 @@ impl Provenance {
         strip(user);
         user.extend(NAMES.map(str::to_owned).into_iter().zip(values.map(Bytes::from)));
         user.extend(self.has_opaque_etag.then(|| (OPAQUE.to_owned(), Bytes::from_static(b"true"))));
+        if let Some(target) = &self.symlink_target {
+            user.push((SYMLINK_TARGET.to_owned(), uri_encode_path(target.as_bytes()).into()));
+        }
         user.push((KEY_DIGEST.to_owned(), key_digest(key, size).into()));
         user.sort();
     }
@@ -127,7 +141,9 @@ fn key_digest(key: &[u8], size: u64) -> String {
 }
 
 fn strip(user: &mut Vec<(String, Bytes)>) {
-    user.retain(|(name, _)| name != OPAQUE && name != KEY_DIGEST && !NAMES.contains(&name.as_str()));
+    user.retain(|(name, _)| {
+        ![OPAQUE, KEY_DIGEST, SYMLINK_TARGET].contains(&name.as_str()) && !NAMES.contains(&name.as_str())
+    });
 }
 
 #[cfg(test)]
@@ -168,6 +184,7 @@ mod tests {
             modified: UnixMillis(1),
             etag: "a".repeat(32),
             has_opaque_etag: false,
+            symlink_target: None,
         };
         original.write(b"a", 3, &mut head.user);
         assert_eq!(Provenance::of_copy(b"a", &head), Some(original));

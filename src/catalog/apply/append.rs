@@ -24,6 +24,7 @@ use super::publish::version_name;
 use super::runs;
 use super::share::Share;
 use crate::command::{AppendObject, Body};
+use crate::format::OBJECT_KINDS_FORMAT;
 use crate::keys::{inline_key, part_inline_key, part_key, run_key, upload_key, version_key};
 use crate::limits::{APPENDED_PART_FIRST, APPENDS_MAX, INLINE_BYTES_MAX};
 use crate::reply::{Published, Refusal};
@@ -39,7 +40,8 @@ pub(super) fn append_object<S: CatalogRead>(
     command: &AppendObject,
 ) -> Result<Published, Halt> {
     let scope = &command.scope;
-    if command.versioning != VersioningMode::Off {
+    let is_appendable = command.appendable && draft.has_reached(OBJECT_KINDS_FORMAT)?;
+    if command.versioning != VersioningMode::Off && !is_appendable {
         return refuse(Refusal::VersionedBucket);
     }
     let mut share = Share::enter(draft, scope)?;
@@ -59,12 +61,25 @@ pub(super) fn append_object<S: CatalogRead>(
         return refuse(Refusal::SourceChanged);
     }
     let order = edit.next_order(draft);
+    match &source {
+        Some(source) if is_appendable => {
+            // The gateway has checked this very version, and gives the client an exact error.
+            if source.kind != VersionKind::Appendable || source.replica.is_some() {
+                return refuse(Refusal::OutOfBounds);
+            }
+            edit.hand_over(draft, &mut share, source, order)?;
+        }
+        Some(source) if source.kind == VersionKind::Symlink && draft.has_reached(OBJECT_KINDS_FORMAT)? => {
+            return refuse(Refusal::OutOfBounds);
+        }
+        Some(_) | None => {}
+    }
     let mut version = match source {
         Some(source) => VersionRow { order, ..with_appended_part(draft, command, source)? },
         None => VersionRow {
             order,
-            null: true,
-            kind: VersionKind::Object,
+            null: command.versioning != VersioningMode::Enabled,
+            kind: if is_appendable { VersionKind::Appendable } else { VersionKind::Object },
             facts: command.whole.clone(),
             meta: command.meta.clone(),
             body: place_body(draft, scope, &command.body, order)?,

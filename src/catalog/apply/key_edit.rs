@@ -22,14 +22,14 @@ use super::lock::{Bypass, check_removable};
 use super::share::Share;
 use super::{removal, runs, tier_objects, tombstone};
 use crate::command::KeyScope;
-use crate::format::MIGRATION_FORMAT;
+use crate::format::{MIGRATION_FORMAT, OBJECT_KINDS_FORMAT};
 use crate::keys::{
     Table, head_key, inline_key, marked_head_key, object_prefix, prefix_range, removal_key, reserved_id_key,
     version_key,
 };
 use crate::rows::{
-    BodyPlace, FeedEvent, GarbageRow, HeadRow, HeadSummary, Holder, NumberSet, ReservedIdRow, UploadGarbage,
-    VersionRow, VersioningMode,
+    BodyPlace, FeedEvent, GarbageRow, HeadRow, HeadSummary, Holder, NumberSet, ReservedIdRow, Superseded,
+    UploadGarbage, VersionKind, VersionRow, VersioningMode,
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row};
 
@@ -113,6 +113,10 @@ impl KeyEdit {
         (version.first_class, version.superseded, version.foreign_id, version.imported) = (None, None, None, None);
         version.written = (share.row.keeps_tombstones && version.order.time > draft.now.0).then_some(draft.now);
         version.unversioned = self.versioning == VersioningMode::Excluded;
+        // Each append changes the order, so the id cannot be the order.
+        if version.kind == VersionKind::Appendable && !version.null && draft.has_reached(OBJECT_KINDS_FORMAT)? {
+            version.reserved_id.get_or_insert(version.order.to_reserved_id());
+        }
         version.feed = share.feed(draft, &self.key, version, event);
         self.insert(draft, share, version);
         self.make_latest(version);
@@ -120,6 +124,29 @@ impl KeyEdit {
             let row: VersionRow = draft.required(&version_key(self.bucket, &self.key, order))?;
             check_removable(&row, draft.now, Bypass::No)?;
             self.remove_replaced(draft, share, &row, old_body)?;
+        }
+        Ok(())
+    }
+
+    /// Removes the latest version, whose id and body pass to a version with the order `successor`. The caller publishes
+    /// that version next. Refuses if object lock protects the latest version.
+    pub(super) fn hand_over<S: CatalogRead>(
+        &mut self,
+        draft: &mut Draft<'_, S>,
+        share: &mut Share,
+        latest: &VersionRow,
+        successor: VersionOrder,
+    ) -> Result<(), Halt> {
+        check_removable(latest, draft.now, Bypass::No)?;
+        self.remove_replaced(draft, share, latest, OldBody::Moved)?;
+        if self.head.is_none() {
+            return Ok(());
+        }
+        // The version below stays noncurrent since the same time. Otherwise each append would postpone its expiry.
+        let key_of = |order| version_key(self.bucket, &self.key, order);
+        if let Some(mut older) = find_older(draft.state, &key_of(latest.order), self.bucket, &self.key)? {
+            older.superseded = Some(Box::new(Superseded { at: older.noncurrent_since(latest.order), successor }));
+            draft.put(key_of(older.order), &older);
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use super::key_edit::{KeyEdit, OldBody};
 use super::share::Share;
 use super::stand_in;
 use crate::command::{PublishVersion, ReplaceMetadata};
+use crate::format::OBJECT_KINDS_FORMAT;
 use crate::keys::version_key;
 use crate::reply::{Published, Refusal};
 use crate::rows::{FeedEvent, VersionKind, VersionRow, VersioningMode};
@@ -30,7 +31,7 @@ pub(super) fn publish_version<S: CatalogRead>(
     let mut version = VersionRow {
         order,
         null: command.versioning != VersioningMode::Enabled,
-        kind: VersionKind::Object,
+        kind: kind_of(draft, command)?,
         facts: command.facts.clone(),
         meta: command.meta.clone(),
         body: place_body(draft, &command.scope, &command.body, order)?,
@@ -42,6 +43,15 @@ pub(super) fn publish_version<S: CatalogRead>(
     edit.store(draft, &mut share)?;
     share.store(draft)?;
     Ok(version_name(&version))
+}
+
+fn kind_of<S: CatalogRead>(draft: &Draft<'_, S>, command: &PublishVersion) -> Result<VersionKind, Halt> {
+    let kind = match &command.meta.symlink_target {
+        Some(_) => VersionKind::Symlink,
+        None if command.appendable => VersionKind::Appendable,
+        None => return Ok(VersionKind::Object),
+    };
+    Ok(if draft.has_reached(OBJECT_KINDS_FORMAT)? { kind } else { VersionKind::Object })
 }
 
 /// Replaces the latest version with a version that has new metadata and the same body. Refuses unless `command.source`

@@ -67,7 +67,7 @@ impl<'a> PlaceEdit<'a> {
             return self.store(draft, body.ok_or(Refusal::OutOfBounds)?);
         }
         if place.has_copy() {
-            place.restore = Some(RestoreState { expires: expiry(draft.now, place.keep_millis), ..Default::default() });
+            place.restore = Some(RestoreState { expires: expiry(draft.now, &place), ..Default::default() });
         }
         tier_objects::mark_used(draft, &place, self.scope.bucket, &self.scope.key, self.version.order)?;
         self.store(draft, BodyPlace::Tier(Box::new(place)))
@@ -101,9 +101,10 @@ pub(super) fn store_moved<S: CatalogRead>(
 }
 
 /// Returns the end of a temporary copy. As on AWS, a copy that is kept for whole days ends at midnight UTC.
-fn expiry(now: UnixMillis, keep_millis: u64) -> UnixMillis {
-    let end = now.0.saturating_add(keep_millis);
-    let midnight = end.checked_next_multiple_of(DAY_MILLIS).filter(|_| keep_millis.is_multiple_of(DAY_MILLIS));
+fn expiry(now: UnixMillis, place: &TierPlace) -> UnixMillis {
+    let end = now.0.saturating_add(place.keep_millis);
+    let is_rounded = !place.ends_exactly && place.keep_millis.is_multiple_of(DAY_MILLIS);
+    let midnight = end.checked_next_multiple_of(DAY_MILLIS).filter(|_| is_rounded);
     UnixMillis(midnight.unwrap_or(end))
 }
 
@@ -124,7 +125,8 @@ pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Restor
         None => Restoring::Started,
     };
     edit.tell_subscribers(draft, FeedEvent::RestoreRequested);
-    edit.store_place(draft, TierPlace { restore: Some(ongoing()), keep_millis: command.keep_millis, ..place })?;
+    let RestoreVersion { keep_millis, ends_exactly, .. } = *command;
+    edit.store_place(draft, TierPlace { restore: Some(ongoing()), keep_millis, ends_exactly, ..place })?;
     Ok(reply)
 }
 

@@ -46,6 +46,8 @@ record! {
         4 => pub facts: BodyFacts,
         5 => pub meta: ObjectMeta,
         6 => pub body: Body,
+        /// Whether the version has the kind `Appendable`. Ignored before format 2.
+        7 => pub appendable: bool,
         /// The objects on which the permission for this command depends.
         30 => pub checked: Vec<CheckedObject>,
     }
@@ -74,8 +76,8 @@ record! {
 }
 
 record! {
-    /// Appends bytes to the latest version of a key, in a bucket without versioning. If the key has no version and the
-    /// offset is 0, the command creates the object.
+    /// Appends bytes to the latest version of a key. If the key has no version and the offset is 0, the command
+    /// creates the object.
     ///
     /// The new version has the parts of the old one and one more. Nothing is copied, and nothing becomes garbage.
     pub struct AppendObject {
@@ -100,6 +102,9 @@ record! {
         10 => pub encryption_salt: Bytes,
         /// A random upload id. If the existing object has no parts yet, its new part rows are stored under this id.
         11 => pub upload: UploadId,
+        /// Whether the object has or gets the kind `Appendable`. Only such an object can grow in a bucket with
+        /// versioning. Ignored before format 2.
+        12 => pub appendable: bool,
         /// The objects on which the permission for this command depends.
         30 => pub checked: Vec<CheckedObject>,
     }

@@ -75,6 +75,8 @@ record! {
         2 => pub order: VersionOrder,
         /// Milliseconds for which the copy stays after it is complete.
         3 => pub keep_millis: u64,
+        /// Whether the copy ends right after `keep_millis`, instead of at the following midnight.
+        4 => pub ends_exactly: bool,
     }
 }
 

@@ -38,6 +38,8 @@ record! {
         8 => pub recalled: bool,
         /// Offset of the body in the tier's object. Set only in the answer to the lookup of a single part.
         9 => pub offset: u64,
+        /// Whether the temporary copy ends right after `keep_millis`, instead of at the following midnight.
+        10 => pub ends_exactly: bool,
     }
 }
 

@@ -22,9 +22,9 @@ record_enum! {
     pub enum VersionKind {
         1 => Object,
         2 => DeleteMarker,
-        /// A link to another key. Cairn does not create such versions yet.
+        /// A link to the key `ObjectMeta::symlink_target`. Its body is empty. Needs format 2.
         3 => Symlink,
-        /// An object that grows by appends.
+        /// An object that OSS's AppendObject has created. It keeps its version id while it grows. Needs format 2.
         4 => Appendable,
     }
 }
@@ -58,6 +58,8 @@ record! {
         9 => pub acl: Option<Bytes>,
         /// Never set. The state of a temporary copy is in `TierPlace`, which a copy of the object does not inherit.
         12 => pub restore: Option<RestoreState>,
+        /// Set in a symlink: the key in the same bucket that the link points to. Needs format 2.
+        20 => pub symlink_target: Option<ObjectKey>,
     }
 }
 
@@ -213,7 +215,7 @@ record! {
         8 => pub appends: u32,
         /// The bucket's configuration version at the time the write was authorised.
         9 => pub config_version: ConfigVersion,
-        /// The version id, if a multipart upload reserved it. Otherwise the id is made from `order`.
+        /// The version id, if an upload or an appendable object reserved it. Otherwise the id is made from `order`.
         10 => pub reserved_id: Option<VersionOrder>,
         /// Link to the bucket's feed; absent if no client has written or changed the version while the feed was on.
         11 => pub feed: Option<FeedMark>,
@@ -232,7 +234,7 @@ record! {
         /// Set in a delete marker that lifecycle has written: the newest version that the marker is meant to hide. Such
         /// a marker is never replicated. Needs format 2.
         17 => pub expired_up_to: Option<VersionOrder>,
-        /// Set if the next newer version has expired. Needs format 2.
+        /// Set if the next newer version has expired or grown. Needs format 2.
         18 => pub superseded: Option<Box<Superseded>>,
         /// The version id, if it comes from another store. `reserved_id` is then its handle. Needs format 2.
         19 => pub foreign_id: Option<ForeignId>,
@@ -245,7 +247,7 @@ record! {
 }
 
 record! {
-    /// Says since when a version is noncurrent, after the version that superseded it has expired.
+    /// Says since when a version is noncurrent, after the version that superseded it has expired or grown.
     #[derive(Copy, Eq)]
     pub struct Superseded without unknown {
         1 => pub at: UnixMillis,

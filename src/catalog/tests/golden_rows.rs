@@ -181,6 +181,11 @@ fn objects(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Uploa
     golden.row("inline version", version_key(bucket, key, order(998)), VersionRow { body, ..version });
     let marker = VersionRow { kind: VersionKind::DeleteMarker, order: order(997), ..VersionRow::default() };
     golden.row("delete marker", version_key(bucket, key, order(997)), marker);
+    let meta_of_link = ObjectMeta { symlink_target: Some(key.clone()), ..ObjectMeta::default() };
+    let link = VersionRow { kind: VersionKind::Symlink, meta: meta_of_link, ..VersionRow::default() };
+    golden.row("symlink", version_key(bucket, key, order(994)), link);
+    let appendable = VersionRow { kind: VersionKind::Appendable, reserved_id: Some(id), ..VersionRow::default() };
+    golden.row("appendable version", version_key(bucket, key, order(993)), appendable);
     let run = |holder| RunRow {
         holder,
         length: 32 << 20,

@@ -1,6 +1,7 @@
 //! `POST /bucket/key?restore`: asks for a temporary copy of an archived version.
 
 use cairn_catalog::reply::Restoring;
+use cairn_objects::KeepCopy;
 use cairn_policy::Action;
 use cairn_s3::operation::{RestoreObject, RestoreObjectOutput};
 use cairn_s3::restore::{RestoreRequest, not_archived};
@@ -31,7 +32,7 @@ impl Serve for RestoreObject {
         let found = bucket.find_stored(&self.object.key, self.object.version_id.as_ref()).await?;
         self.checksums.verify(body.document())?;
         let days = RestoreRequest::parse(body.document())?.days;
-        let keep = exchange.gateway.model().settings().lifecycle_day.saturating_mul(days);
+        let keep = KeepCopy::AtLeast(exchange.gateway.model().settings().lifecycle_day.saturating_mul(days));
         let (key, version) = (&self.object.key, found.version());
         let has_started =
             match retry_on_change!(bucket, |view| bucket.objects().restore(&view, key, version.order, keep))? {

@@ -143,8 +143,14 @@ impl Key {
     /// Says that an entry is the backup of the version that this bucket got at `time`.
     fn learn(&mut self, at: usize, time: u64) -> &mut Provenance {
         let (version_id, modified) = (VersionId::Ordered(own_order(time)), UnixMillis(time));
-        let original =
-            Provenance { bucket: this_bucket(), version_id, modified, etag: "e".to_owned(), has_opaque_etag: false };
+        let original = Provenance {
+            bucket: this_bucket(),
+            version_id,
+            modified,
+            etag: "e".to_owned(),
+            has_opaque_etag: false,
+            symlink_target: None,
+        };
         self.clues.provenances.entry(at).or_insert(original)
     }
 

@@ -142,7 +142,11 @@ impl<'a> Transfer<'a> {
             null: *id == VersionId::Null,
             reserved_id: id.handle().filter(|handle| handle != order),
             foreign_id: if let VersionId::Foreign(id) = id { Some(id.clone()) } else { None },
-            kind: if self.entry.is_marker() { VersionKind::DeleteMarker } else { VersionKind::Object },
+            kind: match self.description.meta.symlink_target {
+                _ if self.entry.is_marker() => VersionKind::DeleteMarker,
+                Some(_) => VersionKind::Symlink,
+                None => VersionKind::Object,
+            },
             meta: ObjectMeta {
                 encryption: self.encryption.as_ref().map(|new| new.row.clone()),
                 ..self.description.meta.clone()

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
 use cairn_catalog::query::{BodyRange, Delivery, LookupTarget, LookupVersion, PartFound, VersionFound};
-use cairn_catalog::rows::{PartIndex, PartPlace, PartRow, UploadPlace, VersionRow};
+use cairn_catalog::rows::{PartIndex, PartPlace, PartRow, UploadPlace, VersionKind, VersionRow};
 use cairn_encryption::{SealingKey, SegmentLengths};
 use cairn_metadata::{OpenRead, Route};
 use cairn_runtime::boxed;
@@ -255,6 +255,7 @@ impl OpenVersion {
             Arc::clone(&self.core),
             self.scope.clone(),
             self.exact_target(),
+            self.upload_place().filter(|_| self.version().kind == VersionKind::Appendable).map(|place| place.upload),
             self.found.stretches.clone(),
             range,
             self.is_background,

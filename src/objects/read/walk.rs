@@ -15,7 +15,7 @@ use cairn_erasure::BlobLayout;
 use cairn_metadata::MetadataError;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit, trace};
-use cairn_types::{Label, ObjectKey, RunId};
+use cairn_types::{Label, ObjectKey, RunId, UploadId};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -66,6 +66,8 @@ pub(super) struct VersionReader {
     /// Names exactly the version or part that the read began with. If the same part number is uploaded again, the new
     /// part does not match.
     target: LookupTarget,
+    /// Set for an appendable version: the upload id of its parts. An append replaces the version, but keeps the parts.
+    growing: Option<UploadId>,
     is_background: bool,
 }
 
@@ -74,11 +76,16 @@ impl Walk {
         core: Arc<Core>,
         scope: KeyScope,
         target: LookupTarget,
+        growing: Option<UploadId>,
         stretches: Vec<BodyStretch>,
         range: Range<u64>,
         is_background: bool,
     ) -> Self {
-        Self::of(Arc::new(VersionReader { core, scope: Mutex::new(scope), target, is_background }), stretches, range)
+        Self::of(
+            Arc::new(VersionReader { core, scope: Mutex::new(scope), target, growing, is_background }),
+            stretches,
+            range,
+        )
     }
 
     pub(super) fn of(version: Arc<VersionReader>, stretches: Vec<BodyStretch>, range: Range<u64>) -> Self {
@@ -256,18 +263,28 @@ impl VersionReader {
     }
 
     /// Reads sections of the manifest, beginning with the one that contains byte `offset`. Fails if the version is
-    /// gone, even if the object has a newer one. A read of a single part also fails if that part was uploaded again.
+    /// gone, unless it has only grown. A read of a single part also fails if that part was uploaded again.
     pub(super) async fn stretches_from(&self, offset: u64) -> Result<Vec<BodyStretch>, StreamError> {
+        let mut target = self.target.clone();
         loop {
             let scope = self.scope.lock().clone();
             let lookup = LookupVersion {
                 scope: scope.clone(),
-                target: self.target.clone(),
+                target: target.clone(),
                 body: BodyRange::From(offset),
                 ..LookupVersion::default()
             };
             match self.core.ask(&scope, lookup).await {
-                Ok(found) => return Ok(found.stretches),
+                Ok(found) => {
+                    let upload = found.version.body.upload().map(|place| place.upload);
+                    let has_same_bytes = target == self.target || upload == self.growing;
+                    return if has_same_bytes { Ok(found.stretches) } else { Err(StreamError::VersionGone) };
+                }
+                Err(MetadataError::Refused(Refusal::NoSuchVersion))
+                    if self.growing.is_some() && target == self.target =>
+                {
+                    target = LookupTarget::Latest;
+                }
                 // The bucket's configuration has changed. A read is authorised only once, when it begins. So repeat the
                 // query with the new configuration version, without checking access again.
                 Err(MetadataError::Refused(Refusal::StaleConfiguration(current))) if current > scope.config_version => {

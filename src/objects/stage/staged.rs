@@ -9,6 +9,7 @@ use cairn_encryption::ChecksumKey;
 use cairn_metadata::BlobTicket;
 use cairn_runtime::{Entropy, Instant, watch};
 use cairn_types::RunId;
+use cairn_types::s3::ETag;
 
 use super::measured::{Measured, VerifiedChecksum};
 use crate::checksum::sealed;
@@ -20,6 +21,9 @@ pub struct Staged {
     place: Place,
     /// Encrypts the checksums. `None` for a body in clear text.
     checksums: Option<ChecksumKey>,
+    /// Replaces the ETag that follows from the bytes.
+    etag: Option<ETag>,
+    is_appendable: bool,
 }
 
 enum Place {
@@ -81,15 +85,34 @@ impl PublishSignal {
 
 impl Staged {
     pub(super) fn inline(measured: Measured, bytes: Bytes) -> Self {
-        Self { measured, place: Place::Inline(bytes), checksums: None }
+        Self { measured, place: Place::Inline(bytes), checksums: None, etag: None, is_appendable: false }
     }
 
     pub(super) fn run(measured: Measured, held: HeldRun) -> Self {
-        Self { measured, place: Place::Run(Arc::new(held)), checksums: None }
+        Self { measured, place: Place::Run(Arc::new(held)), checksums: None, etag: None, is_appendable: false }
     }
 
     pub(super) fn sealed(self, checksums: Option<ChecksumKey>) -> Self {
         Self { checksums, ..self }
+    }
+
+    /// Makes [`Objects::put`](crate::Objects::put) publish the body with `etag`.
+    pub fn with_etag(self, etag: ETag) -> Self {
+        Self { etag: Some(etag), ..self }
+    }
+
+    /// Declares the body to be the beginning or the next piece of a version of the kind `Appendable`.
+    pub fn appendable(self) -> Self {
+        Self { is_appendable: true, ..self }
+    }
+
+    pub(crate) fn is_appendable(&self) -> bool {
+        self.is_appendable
+    }
+
+    /// Returns the ETag of a version with this body.
+    pub fn etag(&self) -> ETag {
+        self.etag.clone().unwrap_or_else(|| self.measured.etag())
     }
 
     /// Copies an inline body into a buffer of its exact size. Call this before keeping many bodies: even a body of one
@@ -126,7 +149,8 @@ impl Staged {
 
     /// Returns the size, ETag and checksums to store in a version's row. Each call encrypts the checksums anew.
     pub(crate) fn body_facts(&self, verified: Option<&VerifiedChecksum>, entropy: &Entropy) -> BodyFacts {
-        self.stored_facts(self.measured.body_facts(verified), entropy)
+        let facts = self.measured.body_facts(verified);
+        self.stored_facts(BodyFacts { etag: self.etag.clone().unwrap_or(facts.etag), ..facts }, entropy)
     }
 
     /// Returns the size, ETag and checksums to store in a part's row. Each call encrypts the checksums anew.

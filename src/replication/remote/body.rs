@@ -100,6 +100,7 @@ impl Original<'_> {
             modified,
             etag,
             has_opaque_etag: self.row.facts.etag.kind == ETagKind::Opaque,
+            symlink_target: self.row.meta.symlink_target.clone(),
         }
     }
 

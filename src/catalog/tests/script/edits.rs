@@ -73,6 +73,7 @@ fn append(words: &Words<'_>) -> CommandBody {
         meta: words.meta(),
         body,
         upload: words.upload(),
+        appendable: words.has("appendable"),
         checked: words.checked(),
         ..AppendObject::default()
     }))

@@ -148,6 +148,7 @@ impl<'a> Words<'a> {
             owner: CanonicalId { digits: self.text("owner").unwrap_or("").to_owned() },
             lock: lock.then(|| ObjectLock { retention, legal_hold: self.has("hold"), ..ObjectLock::default() }),
             encryption: self.encryption("encrypted"),
+            symlink_target: self.text("link").map(|key| cairn_types::ObjectKey::parse(key.to_owned()).expect("a key")),
             ..ObjectMeta::default()
         }
     }
@@ -262,6 +263,7 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
                 facts,
                 meta,
                 body,
+                appendable: words.has("appendable"),
                 checked: words.checked(),
                 ..Default::default()
             };

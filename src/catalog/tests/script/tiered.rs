@@ -51,7 +51,14 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         "keep" => step(TierStep::Keep),
         "release" => step(TierStep::Release(number("age"))),
         "forget" => step(TierStep::Forget),
-        "restore" => RestoreVersion { scope, order, keep_millis: number("keep"), ..Default::default() }.into_body(),
+        "restore" => RestoreVersion {
+            scope,
+            order,
+            keep_millis: number("keep"),
+            ends_exactly: words.has("exactly"),
+            ..Default::default()
+        }
+        .into_body(),
         "recall" => RecallVersion { scope, order, ..Default::default() }.into_body(),
         "copy" => {
             let (object, ordinal, body) = (object.id, number("part") as u32, words.body());

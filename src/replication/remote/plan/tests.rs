@@ -32,6 +32,7 @@ fn entry((place, word): (usize, &str)) -> Entry {
         modified: row.last_modified(),
         etag: word.into(),
         has_opaque_etag: false,
+        symlink_target: None,
     };
     Entry {
         is_marker: row.is_marker(),
