@@ -180,6 +180,12 @@ const KEYS: &[Key] = &[
         "host names",
         "domain under which each bucket has its own host name (BUCKET.DOMAIN)",
     )),
+    may_be_empty(many(
+        "oss-domain",
+        S3,
+        "host names",
+        "like `domain`, but anonymous requests there get the answers of Alibaba OSS",
+    )),
     with_default(
         "true",
         one("path-style", S3, "true or false", "whether requests may name the bucket in the path (/BUCKET/KEY)"),

@@ -56,6 +56,8 @@ pub struct S3Settings {
     pub access_log_buffer_bytes: usize,
     /// Domains of this service. A request to the host `BUCKET.DOMAIN` is for the bucket `BUCKET`.
     pub domains: Vec<String>,
+    /// Those of `domains` under which anonymous requests are OSS requests.
+    pub oss_domains: Vec<String>,
     /// The address of the website port; `None` leaves the port closed.
     pub website_listen: Option<SocketAddr>,
     pub website_domains: Vec<String>,
@@ -421,7 +423,12 @@ impl<'a> Reader<'a> {
             access_log: self.resolved.one("access-log").map(Destination::parse),
             access_log_buffer_bytes: access_log_buffer_bytes? as usize,
             listen: listen?,
-            domains: self.resolved.list("domain").iter().map(|domain| domain.to_lowercase()).collect(),
+            domains: ["domain", "oss-domain"]
+                .into_iter()
+                .flat_map(|key| self.resolved.list(key))
+                .map(|domain| domain.to_lowercase())
+                .collect(),
+            oss_domains: self.resolved.list("oss-domain").to_vec(),
             console: console?,
             website_listen,
             website_domains: self.resolved.list("website-domain").to_vec(),

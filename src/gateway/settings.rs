@@ -111,6 +111,12 @@ impl GatewaySettings {
         Ok(self)
     }
 
+    /// Sets the domains under which anonymous requests are OSS requests. Call it after [`Self::with_addressing`].
+    pub fn with_oss_domains(mut self, domains: Vec<String>) -> Result<Self, AddressingError> {
+        self.addressing = self.addressing.with_oss_domains(domains)?;
+        Ok(self)
+    }
+
     /// Sets the domains of the website port. With `web.example.org`, `blog.web.example.org` shows the bucket `blog`.
     pub fn with_website_domains(mut self, domains: Vec<String>) -> Result<Self, AddressingError> {
         self.website_addressing = Addressing::new(domains, AddressStyles::Both)?;

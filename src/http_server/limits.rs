@@ -11,7 +11,7 @@ pub const REQUEST_LINE_BYTES_MAX: usize = 16 * KIB as usize;
 pub const HEADERS_MAX: usize = 256;
 /// Longest request head: request line, headers, and their separators.
 pub const HEAD_BYTES_MAX: usize = REQUEST_LINE_BYTES_MAX
-    + cairn_s3::limits::HEADER_SECTION_BYTES_MAX
+    + cairn_s3::limits::OSS_HEADER_SECTION_BYTES_MAX
     + HEADERS_MAX * HEADER_SEPARATOR_BYTES
     + KIB as usize;
 /// The `: ` and the line end of each header.

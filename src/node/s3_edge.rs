@@ -386,6 +386,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
     let sigv2 = if settings.allow_sigv2 { SigV2::Everywhere } else { SigV2::PresignedOnly };
     let checked = GatewaySettings::new(region)?
         .with_addressing(settings.domains.iter().cloned(), styles)?
+        .with_oss_domains(settings.oss_domains.clone())?
         .with_website_domains(settings.website_domains.clone())
         .context("website-domain")?
         .with_sigv2(sigv2)

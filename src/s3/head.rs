@@ -4,8 +4,10 @@ use http::request::Parts;
 use http::{HeaderMap, Method, Uri};
 
 use crate::address::{HostedBucket, KnownHost};
+use crate::dialect::Dialect;
 use crate::header::RequestHeaders;
 use crate::query::Query;
+use crate::response::{IntoResponse, Response};
 
 /// Method, target and headers of one request, as received.
 ///
@@ -18,6 +20,8 @@ pub struct RequestHead<'a> {
     pub authority: Option<&'a str>,
     /// The bucket of the host, if the gateway has looked it up.
     pub known_host: Option<&'a KnownHost>,
+    /// S3, unless the gateway has noted the result of [`Dialect::of`] in the request's extensions.
+    pub dialect: Dialect,
     /// The path, still percent-encoded as the client sent it.
     pub path: &'a str,
     /// The text after the first `?`, as sent.
@@ -28,11 +32,30 @@ pub struct RequestHead<'a> {
 impl<'a> RequestHead<'a> {
     pub fn new(method: &'a Method, uri: &'a Uri, headers: &'a HeaderMap) -> Self {
         let authority = uri.authority().map(http::uri::Authority::as_str);
-        Self { method, authority, known_host: None, path: uri.path(), query: uri.query(), headers }
+        Self {
+            method,
+            authority,
+            known_host: None,
+            dialect: Dialect::S3,
+            path: uri.path(),
+            query: uri.query(),
+            headers,
+        }
     }
 
     pub fn of(parts: &'a Parts) -> Self {
-        Self { known_host: parts.extensions.get(), ..Self::new(&parts.method, &parts.uri, &parts.headers) }
+        let dialect = parts.extensions.get().copied().unwrap_or_default();
+        Self { known_host: parts.extensions.get(), dialect, ..Self::new(&parts.method, &parts.uri, &parts.headers) }
+    }
+
+    /// Returns the response for the result of this request's operation.
+    pub fn respond(&self, output: impl IntoResponse) -> Response {
+        self.dialect.respond(output)
+    }
+
+    /// Returns whether the client looks for an error in an answer with status 200. OSS's SDKs would report success.
+    pub fn accepts_late_error(&self) -> bool {
+        self.dialect == Dialect::S3
     }
 
     pub fn hosted_bucket(&self) -> Option<&'a HostedBucket> {
@@ -41,13 +64,13 @@ impl<'a> RequestHead<'a> {
 
     /// Returns the decoded value of a query parameter, or `None` if it is absent or the query is malformed.
     pub fn parameter(&self, name: &str) -> Option<String> {
-        Query::parse(self.query).ok()?.get(name).map(str::to_owned)
+        Query::of(self).ok()?.get(name).map(str::to_owned)
     }
 
     /// Returns the value of a header, or of the query parameter that replaces it in a presigned URL. This is the same
     /// value that the operation parsers see. Returns `None` if the value is absent, empty or malformed.
     pub fn header(&self, name: &'static str) -> Option<String> {
-        let query = Query::parse(self.query).ok()?;
+        let query = Query::of(self).ok()?;
         let headers = RequestHeaders::of(self, &query).ok()?;
         headers.nonempty(name).ok()?.map(str::to_owned)
     }

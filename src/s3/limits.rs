@@ -28,6 +28,13 @@ pub const USER_METADATA_BYTES_MAX: usize = 2 * KIB as usize;
 /// Total size of the names and values in a request's headers (S3's limit). A request above this limit gets
 /// `RequestHeaderSectionTooLarge`.
 pub const HEADER_SECTION_BYTES_MAX: usize = 8 * KIB as usize;
+
+/// OSS's limit for user metadata. Client-side encryption keeps its wrapped keys there.
+pub const OSS_USER_METADATA_BYTES_MAX: usize = 8 * KIB as usize;
+/// All headers of an OSS request: its metadata, and as much again for a token, a callback and the rest.
+pub const OSS_HEADER_SECTION_BYTES_MAX: usize = 16 * KIB as usize;
+/// An error document in the header `x-oss-err`. nginx refuses a head of over 4 KiB by default.
+pub const OSS_ERROR_HEADER_BYTES_MAX: usize = 2 * KIB as usize;
 /// Parameters in one query string. No operation of S3 has more than about twelve, and a signature adds eight.
 pub const QUERY_PARAMETERS_MAX: usize = 64;
 /// Entity tags in one `If-Match` or `If-None-Match`. This limits the number of comparisons with the object's ETag.

@@ -1,7 +1,9 @@
 //! Decodes the query string.
 
 use crate::address::form_decode;
+use crate::dialect::{Dialect, names as oss_names};
 use crate::error::{S3Error, S3ErrorCode};
+use crate::head::RequestHead;
 use crate::header::HeaderInQuery;
 use crate::limits::QUERY_PARAMETERS_MAX;
 use crate::names::{PARAMETERS_READ, SUB_RESOURCES, has};
@@ -11,22 +13,34 @@ use crate::names::{PARAMETERS_READ, SUB_RESOURCES, has};
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(crate) struct Query {
     pairs: Vec<(String, String)>,
+    dialect: Dialect,
 }
 
 impl Query {
+    pub(crate) fn of(head: &RequestHead<'_>) -> Result<Self, S3Error> {
+        Self::parse_in(head.dialect, head.query)
+    }
+
+    /// Decodes the query of an S3 request.
+    #[cfg(test)]
+    pub(crate) fn parse(raw: Option<&str>) -> Result<Self, S3Error> {
+        Self::parse_in(Dialect::S3, raw)
+    }
+
     /// Decodes the text after the `?`.
     ///
     /// A known parameter must not appear twice; otherwise two parts of the code could pick different values. The
     /// parameters of a signature are left out, because the module `auth` parses them and has its own error codes.
-    pub(crate) fn parse(raw: Option<&str>) -> Result<Self, S3Error> {
+    pub(crate) fn parse_in(dialect: Dialect, raw: Option<&str>) -> Result<Self, S3Error> {
         let mut pairs: Vec<(String, String)> = Vec::new();
         for pair in raw.unwrap_or("").split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let (name, value) = (decoded(name)?, decoded(value)?);
-            if is_signature(&name) {
+            if is_signature(&name) || (dialect == Dialect::Oss && is_unread_in_oss(&name)) {
                 continue;
             }
-            if must_be_single(&name) && pairs.iter().any(|(known, _)| *known == name) {
+            let is_single = must_be_single(&name) || (dialect == Dialect::Oss && is_known_in_oss(&name));
+            if is_single && pairs.iter().any(|(known, _)| *known == name) {
                 let message = format!("The query parameter {name} was given more than once");
                 return Err(S3Error::invalid_argument(name, value, message));
             }
@@ -35,7 +49,16 @@ impl Query {
             }
             pairs.push((name, value));
         }
-        Ok(Self { pairs })
+        Ok(Self { pairs, dialect })
+    }
+
+    pub(crate) fn dialect(&self) -> Dialect {
+        self.dialect
+    }
+
+    /// Returns whether a parameter has the name of a header. Such a parameter never selects an operation.
+    pub(crate) fn is_header_name(&self, name: &str) -> bool {
+        HeaderInQuery::in_dialect(self.dialect, name).is_some()
     }
 
     /// Returns the value of a parameter: `Some("")` for `?acl`, `None` if the parameter is absent.
@@ -82,6 +105,18 @@ fn must_be_single(name: &str) -> bool {
     let is_binding = HeaderInQuery::of(name) == Some(HeaderInQuery::Binding);
     !matches!(name, "tagKeys" | "events" | "suffix")
         && (is_binding || has(PARAMETERS_READ, name) || has(SUB_RESOURCES, name))
+}
+
+/// Returns whether a parameter belongs to an OSS signature, or is a client's note for the logs, such as `x-user=7`.
+fn is_unread_in_oss(name: &str) -> bool {
+    has(oss_names::SIGNATURE_PARAMETERS, name)
+        || ((name.starts_with("x-") || name.starts_with("X-")) && !oss_names::is_oss(name))
+}
+
+fn is_known_in_oss(name: &str) -> bool {
+    oss_names::is_oss(name)
+        || has(oss_names::PARAMETERS, name)
+        || oss_names::all_sub_resources().any(|known| known == name)
 }
 
 fn decoded(text: &str) -> Result<String, S3Error> {

@@ -267,6 +267,15 @@ def bucket(store, s3):
 
 
 @pytest.fixture
+def oss(store, bucket):
+    """The test's bucket, through Alibaba's SDK oss2 with signature V4."""
+    # The SDKs are slow to import, and few tests need them.
+    from harness.oss_clients import oss_bucket
+
+    return oss_bucket(store, bucket)
+
+
+@pytest.fixture
 def tenant(store):
     """A new account with one bucket, and its clients for IAM, STS and S3."""
     return Tenant(store)

@@ -72,6 +72,7 @@ COMMANDS_OF_PARTS = {
         "/usr/sbin/nginx": "nginx",
         f"/usr/lib/{platform.machine()}-linux-gnu/libnss_wrapper.so": "libnss-wrapper",
     },
+    "oss": CLIENTS,
     "hadoop": JAVA,
     "brokers": {
         **SMALL_BROKERS,

@@ -10,14 +10,14 @@ use super::authorised_bucket::{AdmittedReply, AuthorisedBucket, BucketRequiremen
 use super::other_buckets::require_on_new_bucket;
 use super::right::{READ, Right, ServedIn};
 use super::ruling::require_on_resource;
-use crate::request::{Answer, Caller, Exchange, Reply};
+use crate::request::{Caller, Exchange, Reply};
 
 /// The access that an operation needs.
 pub(crate) trait Access: Clone + Send + Sync {
     /// The value that the operation gets once access is granted.
     type Granted: Send;
     /// The value that the operation must return for an output of type `T`.
-    type Reply<T>: Into<Answer>;
+    type Reply<T>: Into<Reply<T>>;
 
     /// Decides whether the caller has this access. `expected_owner` is the header `x-amz-expected-bucket-owner`.
     fn authorise(

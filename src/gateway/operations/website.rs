@@ -142,12 +142,13 @@ impl Visit<'_> {
     ) -> Result<Answer, S3Error> {
         if self.is_head() {
             check_customer_key(found.version().meta.encryption.as_ref(), None)?;
-            return Ok(Reply::from(HeadObjectOutput { head: describe(bucket, read, &found).await?.head }).into());
+            return Ok(Reply::from(HeadObjectOutput { head: describe(bucket, read, &found).await?.head })
+                .into_answer(&self.exchange.facts.head()));
         }
         let found = unlocked(self.exchange, found, None).await?;
         let output = describe(bucket, read, &found).await?;
         let bytes = bytes_of(&found, output.bytes).await?;
-        Ok(Reply::from(output).with_body(bytes).into())
+        Ok(Reply::from(output).with_body(bytes).into_answer(&self.exchange.facts.head()))
     }
 
     /// Sends a redirect of the configuration. The owner has ordered this answer, so it counts as the owner's usage.

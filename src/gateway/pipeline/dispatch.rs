@@ -20,7 +20,7 @@ use super::large_answer::reserve;
 use super::report::KnownCaller;
 use crate::access::{Access, condition_keys_of};
 use crate::operations::{Serve, serve_preflight, serve_sts};
-use crate::request::{Answer, DocumentCheck, DocumentPlan, Sender, delete_answer_bytes, read_document};
+use crate::request::{Answer, DocumentCheck, DocumentPlan, Reply, Sender, delete_answer_bytes, read_document};
 
 /// The service names that the clients of STS and IAM sign for.
 const STS: &[&str] = &["sts", "iam"];
@@ -114,7 +114,8 @@ impl<O: Serve> Run for O {
                 None => None,
             };
             let is_charged = O::Access::is_charged(&granted);
-            let mut answer: Answer = self.serve(&exchange, &mut granted, body).await?.into();
+            let reply: Reply<O::Output> = self.serve(&exchange, &mut granted, body).await?.into();
+            let mut answer = reply.into_answer(&incoming.arrival.head());
             if let Some(room) = room {
                 answer = answer.counted_in(room);
             }

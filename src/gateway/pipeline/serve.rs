@@ -9,6 +9,7 @@ use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
+use cairn_s3::dialect::Dialect;
 use cairn_s3::operation::{Operation, QueryApi, S3Request, sts_error_response};
 use cairn_s3::response::ResponseHead;
 use cairn_s3::website::error_page;
@@ -33,6 +34,7 @@ use crate::gateway::Gateway;
 use crate::request::{Answer, Caller, Notes, RefusedRequest, RequestId, log_refusal};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-request-id");
+const OSS_REQUEST_ID: HeaderName = HeaderName::from_static("x-oss-request-id");
 const HOST_ID: HeaderName = HeaderName::from_static("x-amz-id-2");
 const SERVER_NAME: HeaderValue = HeaderValue::from_static("Cairn");
 const CLOSE: HeaderValue = HeaderValue::from_static("close");
@@ -65,7 +67,8 @@ pub(super) async fn answer_numbered(
     mut parts: Parts,
     mut body: RequestBody,
 ) -> Response<ReportedBody> {
-    let responder = Responder { gateway: &gateway, client, request_id: gateway.request_ids().next() };
+    let mut responder =
+        Responder { gateway: &gateway, client, dialect: Dialect::S3, request_id: gateway.request_ids().next() };
     if let Some(error) = connection.refusal(request_number) {
         let report = responder.begin_report(&mut parts, UNKNOWN);
         let answer = responder.refuse_head(&parts, &error, ErrorFormat::S3);
@@ -81,6 +84,7 @@ pub(super) async fn answer_numbered(
         return responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());
     }
 
+    responder.note_dialect(&mut parts);
     let parsed = S3Request::parse(&RequestHead::of(&parts), &gateway.settings().addressing);
     if let Ok(request) = &parsed {
         gateway.metrics().ignored(&request.ignored_headers);
@@ -156,10 +160,19 @@ fn reported_name(operation: &Operation, parts: &Parts) -> &'static str {
 pub(super) struct Responder<'a> {
     pub(super) gateway: &'a Gateway,
     pub(super) client: Client,
+    pub(super) dialect: Dialect,
     pub(super) request_id: RequestId,
 }
 
 impl Responder<'_> {
+    /// Decides the dialect of the request, once for all later steps.
+    fn note_dialect(&mut self, parts: &mut Parts) {
+        self.dialect = Dialect::of(&RequestHead::of(parts), &self.gateway.settings().addressing);
+        if self.dialect != Dialect::default() {
+            parts.extensions.insert(self.dialect);
+        }
+    }
+
     pub(super) fn begin_report(&self, parts: &mut Parts, operation: &'static str) -> Report {
         Report::begin(self.gateway, parts, self.client, self.request_id, operation)
     }
@@ -206,11 +219,12 @@ impl Responder<'_> {
 
     /// Returns the error document, and notes the error for the request's report.
     pub(super) fn refuse(&self, parts: &Parts, error: &S3Error, format: ErrorFormat) -> Answer {
-        Notes::keep_error(parts, error.code);
+        let code = self.dialect.error_code(error);
+        Notes::keep_error(parts, code);
         let document = |error: &S3Error| -> Answer {
             match format {
                 ErrorFormat::S3 => {
-                    error.to_response(&parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
+                    self.dialect.refuse(error, &parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
                 }
                 ErrorFormat::Sts => {
                     sts_error_response(QueryApi::of(&parts.headers), error, self.request_id.as_str()).into()
@@ -224,7 +238,7 @@ impl Responder<'_> {
         let answer = document(&error.clone().about(&RequestHead::of(parts), &self.gateway.settings().addressing));
         // An error is large only if it repeats much of the request. Without that, it needs no room in the memory.
         match answer.uncounted_bytes() {
-            Some(_) => Answer { body: document(&error.code.into()).body, ..answer },
+            Some(_) => Answer { body: document(&code.into()).body, ..answer },
             None => answer,
         }
     }
@@ -242,8 +256,14 @@ impl Responder<'_> {
             answer = answer.counted_in(self.gateway.answers().room_for(recipient(report.caller_slot(), self.client)));
         }
         let Answer { head: ResponseHead { status, mut headers }, body } = answer;
-        headers.insert(REQUEST_ID, self.request_id.header());
-        headers.insert(HOST_ID, self.gateway.request_ids().host_header());
+        self.dialect.spell_headers(&mut headers);
+        match self.dialect {
+            Dialect::S3 => {
+                headers.insert(REQUEST_ID, self.request_id.header());
+                headers.insert(HOST_ID, self.gateway.request_ids().host_header());
+            }
+            Dialect::Oss => drop(headers.insert(OSS_REQUEST_ID, self.request_id.header())),
+        }
         headers.insert(DATE, self.gateway.date().at(self.gateway.context().clock.wall()));
         headers.insert(SERVER, SERVER_NAME);
         if ending == Ending::Close {

@@ -7,6 +7,7 @@ use cairn_http_server::connections::UnauthenticatedSender;
 use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_runtime::trace;
+use cairn_s3::dialect::Dialect;
 use cairn_s3::operation::BodyKind;
 use cairn_s3::website::WebsiteRequest;
 use cairn_s3::{RequestHead, S3Error};
@@ -36,7 +37,7 @@ pub(crate) async fn answer_visitor(
     let (mut parts, incoming) = request.into_parts();
     let body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
     let request_id = gateway.request_ids().next();
-    let responder = Responder { gateway: &gateway, client, request_id };
+    let responder = Responder { gateway: &gateway, client, dialect: Dialect::S3, request_id };
     if let Some(error) = connection.refusal(request_number) {
         let report = responder.begin_report(&mut parts, UNKNOWN);
         let answer = responder.refuse_head(&parts, &error, ErrorFormat::Html);

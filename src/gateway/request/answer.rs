@@ -1,8 +1,7 @@
 //! The answer of an operation, before the common headers are added.
 
-use std::marker::PhantomData;
-
 use cairn_http_server::http1::ResponseBody;
+use cairn_s3::RequestHead;
 use cairn_s3::response::{self, IntoResponse, Response, ResponseHead};
 use futures::stream;
 use http::{HeaderName, HeaderValue};
@@ -59,19 +58,24 @@ impl From<Response> for Answer {
 /// The answer of an operation whose output has the type `T`. Most operations make it with `output.into()`. A slow
 /// operation gets it from `answer_slowly`, perhaps before the output is known.
 pub(crate) struct Reply<T> {
-    answer: Answer,
-    output: PhantomData<fn() -> T>,
+    content: Content<T>,
+    header: Option<(&'static str, HeaderValue)>,
+    body: Option<ResponseBody>,
+}
+
+enum Content<T> {
+    Output(T),
+    Answer(Box<Answer>),
 }
 
 impl<T> Reply<T> {
     pub(super) fn new(answer: Answer) -> Self {
-        Self { answer, output: PhantomData }
+        Self { content: Content::Answer(Box::new(answer)), header: None, body: None }
     }
 
-    /// Adds one of Cairn's own headers. `value` must be visible ASCII.
-    pub(crate) fn with_header(mut self, name: &'static str, value: &str) -> Self {
-        self.answer.head.headers.insert(name, value.parse().expect("the value is visible ASCII"));
-        self
+    /// Sets one of Cairn's own headers. `value` must be visible ASCII.
+    pub(crate) fn with_header(self, name: &'static str, value: &str) -> Self {
+        Self { header: Some((name, value.parse().expect("the value is visible ASCII"))), ..self }
     }
 
     /// Adds the bytes of an object.
@@ -83,18 +87,26 @@ impl<T> Reply<T> {
             }
             other => other,
         };
-        Self::new(Answer { body, ..self.answer })
+        Self { body: Some(body), ..self }
+    }
+}
+
+impl<T: IntoResponse> Reply<T> {
+    /// Returns the answer in the dialect of `request`.
+    pub(crate) fn into_answer(self, request: &RequestHead<'_>) -> Answer {
+        let Answer { mut head, body } = match self.content {
+            Content::Output(output) => request.respond(output).into(),
+            Content::Answer(answer) => *answer,
+        };
+        if let Some((name, value)) = self.header {
+            head.headers.insert(name, value);
+        }
+        Answer { head, body: self.body.unwrap_or(body) }
     }
 }
 
 impl<T: IntoResponse> From<T> for Reply<T> {
     fn from(output: T) -> Self {
-        Self::new(output.into_response().into())
-    }
-}
-
-impl<T> From<Reply<T>> for Answer {
-    fn from(reply: Reply<T>) -> Self {
-        reply.answer
+        Self { content: Content::Output(output), header: None, body: None }
     }
 }

@@ -135,8 +135,8 @@ mod tests {
     fn the_log_shows_the_access_key_of_a_presigned_url_but_not_its_signature() {
         let (headers, method) = (HeaderMap::new(), Method::GET);
         let query = Some("X-Amz-Credential=AK%2F20260101%2Fr%2Fs3%2Faws4_request&X-Amz-Signature=5e0");
-        let head =
-            RequestHead { method: &method, authority: None, known_host: None, path: "/b/k", query, headers: &headers };
+        let uri = http::Uri::from_static("/b/k");
+        let head = RequestHead { query, ..RequestHead::new(&method, &uri, &headers) };
         assert_eq!(claimed_access_key(&head).as_deref(), Some("AK"));
         assert_eq!(caller_for_log(None, Some(&head)), "access key AK, not authenticated");
         assert_eq!(caller_for_log(None, None), "anonymous");

@@ -33,12 +33,18 @@ pub(crate) async fn answer_slowly<T: IntoResponse>(
     work: impl Future<Output = Result<T, S3Error>> + Send + 'static,
 ) -> Result<Reply<T>, S3Error> {
     let exchange_copy = exchange.clone();
-    let work = async move { work.await.map(T::into_response).map_err(|error| exchange_copy.add_resource_to(error)) };
+    let work = async move {
+        let output = work.await.map_err(|error| exchange_copy.add_resource_to(error))?;
+        Ok(exchange_copy.facts.head().respond(output))
+    };
     wait_or_begin(exchange, Box::pin(work)).await.map(Reply::new)
 }
 
 /// Returns the answer of `work` if it comes soon, and otherwise the beginning of a slow answer.
 async fn wait_or_begin(exchange: &Exchange, mut work: Work) -> Result<Answer, S3Error> {
+    if !exchange.facts.head().accepts_late_error() {
+        return work.await.map(Answer::from);
+    }
     let clock = &exchange.gateway.context().clock;
     match select(work.as_mut(), clock.sleep(KEEP_ALIVE_AFTER)).await {
         Either::Left(done) => done.map(Answer::from),

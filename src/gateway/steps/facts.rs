@@ -5,7 +5,7 @@ use cairn_model::buckets::Bucket;
 use cairn_objects::checksum_value;
 use cairn_s3::checksum::{ObjectChecksum, UploadChecksum};
 use cairn_s3::header::UserMetadata;
-use cairn_s3::response::{ObjectFacts, ShownSettings};
+use cairn_s3::response::{ObjectFacts, ObjectType, ShownSettings};
 use cairn_s3::restore::RestoreStatus;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
 
@@ -22,10 +22,16 @@ pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
         headers: version.meta.headers.clone(),
         user_metadata: UserMetadata::from_pairs(version.meta.user.clone()),
         checksum: object_checksum(&version.facts, parts_count),
+        crc64: version.facts.crc64_xz,
+        object_type: object_type(version),
         parts_count,
         version_id: bucket.shown_id(version.id()),
         settings: ShownSettings::default(),
     }
+}
+
+pub(crate) fn object_type(version: &VersionRow) -> ObjectType {
+    if version.facts.etag.text.contains('-') { ObjectType::Multipart } else { ObjectType::Normal }
 }
 
 /// Returns the number of parts; `None` if the version was not uploaded in parts.

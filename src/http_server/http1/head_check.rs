@@ -7,7 +7,7 @@
 
 use std::mem::MaybeUninit;
 
-use cairn_s3::limits::HEADER_SECTION_BYTES_MAX;
+use cairn_s3::limits::{HEADER_SECTION_BYTES_MAX, OSS_HEADER_SECTION_BYTES_MAX};
 use cairn_s3::{S3Error, S3ErrorCode};
 use http::Uri;
 
@@ -83,7 +83,13 @@ fn facts(request: &httparse::Request<'_, '_>, len: usize) -> Result<HeadFacts, S
         framing.add(header)?;
     }
     if section_bytes > HEADER_SECTION_BYTES_MAX {
-        return Err(too_large());
+        // The request's parser knows the dialect, and applies the exact limit.
+        let is_oss = |name: &str| name.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("x-oss-"));
+        let may_be_oss = request.headers.iter().any(|header| is_oss(header.name));
+        let bytes_max = if may_be_oss { OSS_HEADER_SECTION_BYTES_MAX } else { HEADER_SECTION_BYTES_MAX };
+        if section_bytes > bytes_max {
+            return Err(larger_than(bytes_max));
+        }
     }
     if Uri::try_from(target).is_err() {
         return Err(S3ErrorCode::InvalidURI.into());
@@ -158,8 +164,11 @@ fn unreadable(error: httparse::Error, has_method: bool) -> S3Error {
 }
 
 fn too_large() -> S3Error {
-    S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge)
-        .element("MaxSizeAllowed", HEADER_SECTION_BYTES_MAX.to_string())
+    larger_than(HEADER_SECTION_BYTES_MAX)
+}
+
+fn larger_than(bytes_max: usize) -> S3Error {
+    S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge).element("MaxSizeAllowed", bytes_max.to_string())
 }
 
 fn refused(message: &'static str) -> S3Error {

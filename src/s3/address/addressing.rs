@@ -23,6 +23,8 @@ pub enum AddressStyles {
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Addressing {
     domains: Vec<String>,
+    /// Those of `domains` under which anonymous requests are OSS requests.
+    oss_domains: Vec<String>,
     styles: AddressStyles,
 }
 
@@ -52,7 +54,23 @@ impl Addressing {
         }
         // Put the longest domain first, so that it is used if several domains match a host.
         checked.sort_by_key(|domain| std::cmp::Reverse(domain.len()));
-        Ok(Self { domains: checked, styles })
+        Ok(Self { domains: checked, oss_domains: Vec::new(), styles })
+    }
+
+    /// Adds domains under which anonymous requests are OSS requests.
+    pub fn with_oss_domains(self, domains: Vec<String>) -> Result<Self, AddressingError> {
+        let oss_domains = Self::new(domains, AddressStyles::Both)?.domains;
+        let all = Self::new(self.domains.into_iter().chain(oss_domains.clone()), self.styles)?;
+        Ok(Self { oss_domains, ..all })
+    }
+
+    /// Returns whether the longest domain that covers the request's host is an OSS domain.
+    pub fn is_oss_host(&self, head: &RequestHead<'_>) -> bool {
+        !self.oss_domains.is_empty()
+            && host_name(head).is_ok_and(|host| {
+                let domain = self.subdomain(&host).and_then(|bucket| host.get(bucket.len() + 1..)).unwrap_or(&host);
+                self.oss_domains.iter().any(|known| known == domain)
+            })
     }
 
     /// Returns the bucket and the key that the request addresses.

@@ -11,6 +11,7 @@ use cairn_types::s3::StandardHeaders;
 
 use self::tar::EntryKind;
 use crate::address::parse_key;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{UserMetadata, read_standard_headers};
 use crate::operation::PutObject;
@@ -93,7 +94,7 @@ impl Unpacking {
         if path.is_empty() || path.split(|byte| *byte == b'/').any(|segment| segment == b"..") {
             return Err(invalid_archive("a path is empty or contains '..'"));
         }
-        let own = UserMetadata::from_request(&entry.headers)?;
+        let own = UserMetadata::from_request(Dialect::S3, &entry.headers)?;
         Ok(Some(UnpackedObject {
             key: parse_key([&self.prefix[..], path, ending].concat())?,
             headers: read_standard_headers(&entry.headers),

@@ -92,6 +92,7 @@ mod tests {
             method: &Method::GET,
             authority: None,
             known_host: None,
+            dialect: crate::dialect::Dialect::S3,
             path: "/b",
             query: Some(query),
             headers: &headers,

@@ -4,7 +4,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::CustomerKey;
-use crate::error::S3Error;
+use crate::dialect::Dialect;
+use crate::error::{S3Error, S3ErrorCode};
 use crate::header::RequestHeaders;
 use crate::limits::{KEY_CONTEXT_BYTES_MAX, KEY_ID_BYTES_MAX};
 use crate::response::ResponseHead;
@@ -118,7 +119,7 @@ impl RequestedEncryption {
             (Some("AES256"), None, None) => Some(EncryptionMethod::Managed),
             (Some("AES256") | None, None, Some(_)) => return Err(needs_kms(algorithm.unwrap_or_default())),
             (Some(text), None, kms) => {
-                let layers = layers_of(text).ok_or_else(|| unknown(text))?;
+                let layers = layers_of(headers.dialect(), text).ok_or_else(|| unknown(text))?;
                 let (key_id, context) = kms.unwrap_or_default();
                 Some(EncryptionMethod::Kms { layers, key_id, context })
             }
@@ -152,7 +153,10 @@ impl RequestedEncryption {
     }
 }
 
-fn layers_of(text: &str) -> Option<KmsLayers> {
+fn layers_of(dialect: Dialect, text: &str) -> Option<KmsLayers> {
+    if dialect == Dialect::Oss {
+        return (text == "KMS").then_some(KmsLayers::One);
+    }
     [KmsLayers::One, KmsLayers::Two].into_iter().find(|layers| layers.as_str() == text)
 }
 
@@ -167,6 +171,7 @@ fn bucket_key_of(headers: &RequestHeaders<'_>) -> Result<Option<bool>, S3Error> 
 
 fn unknown(text: &str) -> S3Error {
     S3Error::invalid_argument(ALGORITHM, text, "The encryption method specified is not supported")
+        .in_oss(S3ErrorCode::InvalidEncryptionAlgorithmError)
 }
 
 fn needs_kms(text: &str) -> S3Error {

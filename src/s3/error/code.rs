@@ -164,6 +164,38 @@ error_codes! {
     UnsupportedMediaType 415 "The media type of the request is not supported.";
     XAmzContentSHA256Mismatch 400 "The provided 'x-amz-content-sha256' header does not match what was computed.";
 
+    // The codes of OSS and its features.
+    AccessKeyIdAndSecurityTokenNotMatch 403 "The security token belongs to another access key.";
+    BadReplicationLocation 400 "The location of the destination is not valid.";
+    BucketReplicationAlreadyExist 400 "The bucket is already replicated to this destination.";
+    CallbackFailed 203 "The object is stored, but its callback has failed.";
+    FieldItemTooLong 400 "A field of the form is too long.";
+    FileAlreadyExists 409 "The object exists, and the request forbids overwriting it.";
+    FileImmutable 409 "The object is locked.";
+    InvalidObjectName 400 "A new key must have 1 to 1,023 bytes, and must not begin with a slash or a backslash.";
+    InvalidSecurityToken 403 "The security token is not valid.";
+    InvalidTargetBucket 400 "The destination bucket is not valid.";
+    InvalidTargetLocation 400 "The destination bucket is not in the named location.";
+    InvalidTargetType 400 "The target of the symlink is another symlink.";
+    KmsServiceNotEnabled 403 "The key service is not available.";
+    MirrorFailed 424 "The object could not be fetched from the origin.";
+    MissingArgument 400 "The request lacks a required argument.";
+    NoSuchLifecycle 404 "The bucket has no lifecycle rules.";
+    NoSuchReplicationConfiguration 404 "The bucket has no replication rules.";
+    NoSuchReplicationRule 404 "The replication rule does not exist.";
+    NoSuchServerSideEncryptionRule 404 "The bucket has no default encryption.";
+    NoSuchStyle 404 "The style does not exist.";
+    NoSuchTransferAccelerationConfiguration 404 "The bucket has no transfer acceleration.";
+    NotExpressible 409 "The setting cannot be written in this dialect. Read it in the dialect that set it.";
+    NotSymlink 400 "The object is not a symlink.";
+    ObjectNotAppendable 409 "The object cannot be appended to.";
+    OperationNotSupported 400 "The operation is not supported for this object.";
+    PartNotSequential 400 "The parts of this upload must be uploaded in order.";
+    PositionNotEqualToLength 409 "The position is not the size of the object.";
+    SecurityTokenExpired 403 "The security token has expired.";
+    SymlinkTargetNotExist 404 "The target of the symlink does not exist.";
+    TooManyReplicationRules 400 "The bucket has too many replication rules.";
+
     // Only SelectObjectContent has these codes.
     AmbiguousFieldName 400 "The name fits several columns.";
     CSVParsingError 400 "The object is not valid CSV.";
@@ -240,7 +272,7 @@ mod tests {
     fn every_code_has_an_error_status_and_a_message() {
         for code in S3ErrorCode::ALL {
             let status = code.status().as_u16();
-            assert!(matches!(status, 304 | 400..=503), "{code:?}");
+            assert!(matches!(status, 203 | 304 | 400..=503), "{code:?}");
             assert!(!code.message().is_empty(), "{code:?}");
             // Rust names cannot contain dots, so the `KMS.` prefix is written as `Kms`.
             assert_eq!(format!("{code:?}"), code.as_str().replace("KMS.KMS", "KMS.").replace("KMS.", "Kms"));

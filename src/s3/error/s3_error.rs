@@ -23,6 +23,7 @@ pub struct S3Error {
 #[derive(Clone, PartialEq, Debug, Default)]
 struct Details {
     resource: Option<String>,
+    code_in_oss: Option<S3ErrorCode>,
     elements: Vec<(&'static str, String)>,
     headers: Vec<(HeaderName, HeaderValue)>,
 }
@@ -91,6 +92,17 @@ impl S3Error {
     pub fn header(mut self, name: HeaderName, value: HeaderValue) -> Self {
         self.details_mut().headers.push((name, value));
         self
+    }
+
+    /// Sets the code that OSS's clients get instead.
+    #[must_use]
+    pub fn in_oss(mut self, code: S3ErrorCode) -> Self {
+        self.details_mut().code_in_oss = Some(code);
+        self
+    }
+
+    pub(crate) fn code_in_oss(&self) -> Option<S3ErrorCode> {
+        self.details.as_ref()?.code_in_oss
     }
 
     /// Returns the path that [`S3Error::resource`] set.

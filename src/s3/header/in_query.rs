@@ -3,6 +3,8 @@
 //! SDKs "hoist" headers into presigned URLs: `PUT /b/k?x-amz-acl=private` means the same as the header
 //! `x-amz-acl: private`. The JavaScript SDK v2 hoists every header, for example `Content-Type` and `Range`.
 
+use crate::dialect::Dialect;
+use crate::dialect::names::is_oss;
 use crate::names::STANDARD_HEADERS;
 
 /// The meaning of a header's name in a query.
@@ -25,6 +27,18 @@ const FALLBACK: [&str; 5] =
     ["cache-control", "content-disposition", "content-encoding", "content-language", "content-type"];
 
 impl HeaderInQuery {
+    /// Like [`Self::of`], but in OSS's dialect the parameters `x-oss-*` stand for headers too.
+    pub(crate) fn in_dialect(dialect: Dialect, name: &str) -> Option<Self> {
+        if dialect == Dialect::S3 {
+            return Self::of(name);
+        }
+        match name {
+            "referer" | "x-oss-process" => None,
+            _ if is_oss(name) => Some(Self::Binding),
+            _ => Self::of(name),
+        }
+    }
+
     /// Returns the meaning of a parameter, or `None` if no header has its name. The name is case-insensitive.
     pub(crate) fn of(name: &str) -> Option<Self> {
         let is_in = |names: &[&str]| names.iter().any(|known| known.eq_ignore_ascii_case(name));
@@ -36,11 +50,6 @@ impl HeaderInQuery {
             is_in(STANDARD_HEADERS).then_some(Self::Ignored)
         }
     }
-}
-
-/// Returns whether a query parameter has the name of a header. Such a parameter never selects an operation.
-pub(crate) fn is_header_name(name: &str) -> bool {
-    HeaderInQuery::of(name).is_some()
 }
 
 /// Returns whether a query parameter stands for a header.

@@ -9,6 +9,8 @@
 use cairn_types::s3::ChecksumAlgorithm;
 
 use super::RequestHeaders;
+use crate::dialect::Dialect;
+use crate::dialect::names::is_known_header;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::names::{HEADER_FAMILIES_NOT_BUILT, HEADERS_HARMLESS, HEADERS_NOT_BUILT, HEADERS_READ, has};
 
@@ -37,7 +39,7 @@ pub(crate) fn check_header_names(headers: &RequestHeaders<'_>) -> Result<Vec<Str
     let mut ignored = Vec::new();
     for (name, value) in headers.all() {
         let name = name.as_str();
-        if is_read(name) {
+        if is_read(name) || (headers.dialect() == Dialect::Oss && is_known_header(name)) {
             // `x-amz-bucket-namespace` must be `global`. A request cannot ask for a per-account namespace of bucket
             // names. An administrator makes that choice when creating the account.
             if name == "x-amz-bucket-namespace" && value.as_bytes().trim_ascii() != b"global" {

@@ -12,7 +12,7 @@ pub use stored::WebsiteRedirect;
 pub use user_metadata::UserMetadata;
 
 pub(crate) use date::parse_date;
-pub(crate) use in_query::{HeaderInQuery, is_amz, is_header_name, is_hoisted};
+pub(crate) use in_query::{HeaderInQuery, is_amz, is_hoisted};
 pub(crate) use known::check_header_names;
 pub(crate) use request_headers::{OPTIONAL_SPACE, RequestHeaders, has_body, is_absent_if_empty};
 pub(crate) use stored::{read_standard_headers, read_storage_class, write_standard_headers};

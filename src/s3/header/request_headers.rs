@@ -8,11 +8,12 @@ use cairn_types::s3::ChecksumAlgorithm;
 use http::header::{CONTENT_LENGTH, HeaderName, HeaderValue, TRANSFER_ENCODING};
 use http::{HeaderMap, Method};
 
-use super::HeaderInQuery;
+use super::{HeaderInQuery, is_amz};
 use crate::checksum::ChecksumHasher;
+use crate::dialect::Dialect;
+use crate::dialect::names::s3_header;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
-use crate::limits::HEADER_SECTION_BYTES_MAX;
 use crate::query::Query;
 
 /// Characters that HTTP allows around the value of a header. Only these are trimmed, so that a header has the same
@@ -27,24 +28,31 @@ const SDK_ALGORITHM: &str = "x-amz-sdk-checksum-algorithm";
 pub(crate) struct RequestHeaders<'a> {
     merged: Cow<'a, HeaderMap>,
     is_checksum_open: bool,
+    dialect: Dialect,
 }
 
 impl<'a> RequestHeaders<'a> {
     /// Merges the real headers and the headers from the query, and leaves out empty optional headers. A value in the
     /// query is refused if a real header could not carry it, for example because it has a line break.
     pub(crate) fn new(sent: &'a HeaderMap, query: &Query) -> Result<Self, S3Error> {
-        Self::merge(sent, &query.iter().collect::<Vec<_>>())
+        Self::merge(query.dialect(), sent, &query.iter().collect::<Vec<_>>())
     }
 
     /// Like [`RequestHeaders::new`], but a GET or HEAD skips parameters such as `Content-Type`, which it never uses.
     pub(crate) fn of(head: &RequestHead<'a>, query: &Query) -> Result<Self, S3Error> {
         let is_read = *head.method == Method::GET || *head.method == Method::HEAD;
         let used: Vec<_> = query.iter().filter(|(name, _)| !is_read || !is_description(name)).collect();
-        Self::merge(head.headers, &used)
+        Self::merge(head.dialect, head.headers, &used)
     }
 
-    fn merge(sent: &'a HeaderMap, parameters: &[(&str, &str)]) -> Result<Self, S3Error> {
-        let mut headers = Self { merged: Cow::Borrowed(sent), is_checksum_open: false };
+    fn merge(dialect: Dialect, sent: &'a HeaderMap, parameters: &[(&str, &str)]) -> Result<Self, S3Error> {
+        let mut headers = Self { merged: Cow::Borrowed(sent), is_checksum_open: false, dialect };
+        if dialect == Dialect::Oss {
+            // An OSS signature does not cover these headers.
+            for name in sent.keys().filter(|name| is_amz(name.as_str())) {
+                headers.merged.to_mut().remove(name);
+            }
+        }
         // An empty header counts as absent, so it must not displace the value that the signer of a URL has chosen.
         for &(name, _) in parameters {
             if is_description(name) && sent.contains_key(name) && !has_value(sent, name) {
@@ -52,7 +60,7 @@ impl<'a> RequestHeaders<'a> {
             }
         }
         for &(name, text) in parameters {
-            match HeaderInQuery::of(name) {
+            match HeaderInQuery::in_dialect(dialect, name) {
                 Some(HeaderInQuery::Fallback) if has_value(sent, name) => {}
                 Some(HeaderInQuery::Binding | HeaderInQuery::Fallback) => headers.add_from_query(name, text)?,
                 Some(HeaderInQuery::Ignored) | None => {}
@@ -87,12 +95,12 @@ impl<'a> RequestHeaders<'a> {
         let counted = || self.merged.iter().filter(|(name, _)| counts(name));
         // The 4 extra bytes of each header are `: ` and the line end.
         let sizes = || counted().map(|(name, value)| (name.as_str().len() + value.len() + 4, name.as_str()));
-        if sizes().map(|(bytes, _)| bytes).sum::<usize>() <= HEADER_SECTION_BYTES_MAX {
+        if sizes().map(|(bytes, _)| bytes).sum::<usize>() <= self.dialect.header_section_bytes_max() {
             return Ok(());
         }
         let (_, longest) = sizes().max().unwrap_or_default();
         Err(S3Error::new(S3ErrorCode::RequestHeaderSectionTooLarge)
-            .element("MaxSizeAllowed", HEADER_SECTION_BYTES_MAX.to_string())
+            .element("MaxSizeAllowed", self.dialect.header_section_bytes_max().to_string())
             .element("Header", longest))
     }
 
@@ -106,6 +114,18 @@ impl<'a> RequestHeaders<'a> {
         }
     }
 
+    pub(crate) fn dialect(&self) -> Dialect {
+        self.dialect
+    }
+
+    /// Returns the names of all headers. A header that both dialects have appears under S3's name.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.merged.keys().map(HeaderName::as_str).map(|name| match self.dialect {
+            Dialect::S3 => name,
+            Dialect::Oss => s3_header(name).unwrap_or(name),
+        })
+    }
+
     pub(crate) fn all(&self) -> &HeaderMap {
         &self.merged
     }
@@ -116,7 +136,10 @@ impl<'a> RequestHeaders<'a> {
     }
 
     /// Returns the value of a header. A header that was sent twice is refused.
+    ///
+    /// A header that both dialects have is asked for by S3's name, here and in the functions below.
     pub(crate) fn bytes(&self, name: &'static str) -> Result<Option<&[u8]>, S3Error> {
+        let name = self.dialect.header(name);
         let mut values = self.merged.get_all(name).iter();
         let first = values.next();
         if values.next().is_some() {
@@ -138,7 +161,7 @@ impl<'a> RequestHeaders<'a> {
     }
 
     pub(crate) fn has(&self, name: &'static str) -> bool {
-        self.merged.contains_key(name)
+        self.merged.contains_key(self.dialect.header(name))
     }
 }
 
@@ -155,7 +178,8 @@ pub(crate) fn has_body(headers: &HeaderMap) -> bool {
 /// - An empty digest would leave a body unchecked that the client wants checked. AWS refuses it too.
 pub(crate) fn is_absent_if_empty(name: &str) -> bool {
     !name.starts_with("x-amz-meta-")
-        && !matches!(name, "x-amz-copy-source" | "x-amz-rename-source" | "content-md5")
+        && !name.starts_with("x-oss-meta-")
+        && !matches!(name, "x-amz-copy-source" | "x-oss-copy-source" | "x-amz-rename-source" | "content-md5")
         && ChecksumAlgorithm::from_header_name(name).is_none()
 }
 

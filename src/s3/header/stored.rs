@@ -9,6 +9,7 @@ use http::header::{
 };
 
 use super::RequestHeaders;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::WEBSITE_REDIRECT_BYTES_MAX;
 
@@ -109,13 +110,13 @@ impl WebsiteRedirect {
 }
 
 pub(crate) fn read_storage_class(headers: &RequestHeaders<'_>) -> Result<Option<StorageClass>, S3Error> {
-    headers.text("x-amz-storage-class")?.map(parse_storage_class).transpose()
+    headers.text("x-amz-storage-class")?.map(|text| parse_storage_class(headers.dialect(), text)).transpose()
 }
 
 /// Parses the name of a class. An unknown name gets `InvalidStorageClass`. As in AWS, the same error is returned for
 /// classes such as `EXPRESS_ONEZONE`, which exist only for special types of bucket.
-fn parse_storage_class(text: &str) -> Result<StorageClass, S3Error> {
-    StorageClass::from_name(text).ok_or_else(|| {
+fn parse_storage_class(dialect: Dialect, text: &str) -> Result<StorageClass, S3Error> {
+    dialect.parse_class(text).ok_or_else(|| {
         let error = S3Error::new(S3ErrorCode::InvalidStorageClass).element("StorageClassRequested", text);
         error.element("Header", "x-amz-storage-class")
     })
@@ -190,10 +191,14 @@ mod tests {
     #[test]
     fn every_class_is_known_by_its_exact_name() {
         for class in StorageClass::ACCEPTED {
-            assert_eq!(parse_storage_class(class.as_str()), Ok(class));
+            assert_eq!(parse_storage_class(super::Dialect::S3, class.as_str()), Ok(class));
         }
         for other in ["", "standard", "COLD", "EXPRESS_ONEZONE", "OUTPOSTS", "SNOW", "FSX_OPENZFS", "STANDARD "] {
-            assert_eq!(parse_storage_class(other).expect_err(other).code, S3ErrorCode::InvalidStorageClass, "{other}");
+            assert_eq!(
+                parse_storage_class(super::Dialect::S3, other).expect_err(other).code,
+                S3ErrorCode::InvalidStorageClass,
+                "{other}"
+            );
         }
     }
 }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use http::HeaderMap;
 use http::header::{HeaderName, HeaderValue};
 
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
-use crate::limits::USER_METADATA_BYTES_MAX;
 
 const PREFIX: &str = "x-amz-meta-";
 const MISSING_META: HeaderName = HeaderName::from_static("x-amz-missing-meta");
@@ -36,26 +36,37 @@ impl UserMetadata {
     }
 
     /// Reads the metadata from a request. Values of a repeated name are joined with commas. Names and values together
-    /// must not exceed [`USER_METADATA_BYTES_MAX`].
-    pub(crate) fn from_request(headers: &HeaderMap) -> Result<Self, S3Error> {
+    /// must not exceed the dialect's limit.
+    pub(crate) fn from_request(dialect: Dialect, headers: &HeaderMap) -> Result<Self, S3Error> {
         let mut pairs: Vec<(String, Bytes)> = Vec::new();
         for name in headers.keys() {
-            let Some(short) = name.as_str().strip_prefix(PREFIX) else { continue };
+            let Some(short) = name.as_str().strip_prefix(dialect.metadata_prefix()) else { continue };
             if short.is_empty() {
-                return Err(S3Error::invalid_argument(PREFIX, "", "User metadata needs a name"));
+                return Err(S3Error::invalid_argument(name.as_str(), "", "User metadata needs a name"));
             }
             let values: Vec<&[u8]> = headers.get_all(name).iter().map(HeaderValue::as_bytes).collect();
             pairs.push((short.to_owned(), Bytes::from(values.join(&b","[..]))));
         }
         let size: usize = pairs.iter().map(|(name, value)| name.len() + value.len()).sum();
-        if size > USER_METADATA_BYTES_MAX {
+        if size > dialect.metadata_bytes_max() {
             return Err(S3Error::new(S3ErrorCode::MetadataTooLarge)
                 .element("Size", size.to_string())
-                .element("MaxSizeAllowed", USER_METADATA_BYTES_MAX.to_string()));
+                .element("MaxSizeAllowed", dialect.metadata_bytes_max().to_string()));
         }
         // Sort, so that the same metadata is always stored as the same bytes. A `HeaderMap` has no guaranteed order.
         pairs.sort();
         Ok(Self(pairs))
+    }
+
+    /// Writes the metadata into a response as OSS does: each value as it was sent.
+    pub(crate) fn write_for_oss(&self, headers: &mut HeaderMap) {
+        for (name, value) in &self.0 {
+            let name = HeaderName::try_from([Dialect::Oss.metadata_prefix(), name].concat());
+            let value = HeaderValue::from_maybe_shared(value.clone()).ok().or_else(|| header_value(value));
+            if let (Ok(name), Some(value)) = (name, value) {
+                headers.insert(name, value);
+            }
+        }
     }
 
     /// Writes the metadata into a response, as S3 does:
@@ -126,7 +137,7 @@ mod tests {
     fn printable_values_come_back_as_sent() {
         for value in [&b"v"[..], b"", b"a  b", b"=?UTF-8?Q?=C3=A9?=", b"tab\tbed"] {
             let mut back = HeaderMap::new();
-            UserMetadata::from_request(&meta(value)).expect("good").write(&mut back);
+            UserMetadata::from_request(super::Dialect::S3, &meta(value)).expect("good").write(&mut back);
             assert_eq!(back, meta(value));
         }
     }
@@ -134,10 +145,10 @@ mod tests {
     #[test]
     fn other_values_are_encoded_or_counted() {
         let mut back = HeaderMap::new();
-        UserMetadata::from_request(&meta("é".as_bytes())).expect("good").write(&mut back);
+        UserMetadata::from_request(super::Dialect::S3, &meta("é".as_bytes())).expect("good").write(&mut back);
         assert_eq!(back.get("x-amz-meta-k"), Some(&HeaderValue::from_static("=?UTF-8?B?w6k=?=")));
         let mut back = HeaderMap::new();
-        UserMetadata::from_request(&meta(b"\xff")).expect("good").write(&mut back);
+        UserMetadata::from_request(super::Dialect::S3, &meta(b"\xff")).expect("good").write(&mut back);
         assert_eq!(back.get("x-amz-missing-meta"), Some(&HeaderValue::from_static("1")));
         assert!(!back.contains_key("x-amz-meta-k"));
     }
@@ -148,15 +159,15 @@ mod tests {
         for (name, value) in [("x-amz-meta-z", "1"), ("x-amz-meta-a", "2"), ("x-amz-meta-z", "3"), ("x-amz-acl", "x")] {
             headers.append(name, HeaderValue::from_static(value));
         }
-        let metadata = UserMetadata::from_request(&headers).expect("good");
+        let metadata = UserMetadata::from_request(super::Dialect::S3, &headers).expect("good");
         let expected = [("a".to_owned(), Bytes::from("2")), ("z".to_owned(), Bytes::from("1,3"))];
         assert_eq!(metadata.pairs(), expected);
     }
 
     #[test]
     fn more_than_2_kib_is_too_large() {
-        assert!(UserMetadata::from_request(&meta(&[b'v'; 2_047])).is_ok());
-        let refused = UserMetadata::from_request(&meta(&[b'v'; 2_048])).expect_err("large");
+        assert!(UserMetadata::from_request(super::Dialect::S3, &meta(&[b'v'; 2_047])).is_ok());
+        let refused = UserMetadata::from_request(super::Dialect::S3, &meta(&[b'v'; 2_048])).expect_err("large");
         assert_eq!(refused.code, S3ErrorCode::MetadataTooLarge);
     }
 
@@ -164,7 +175,10 @@ mod tests {
     fn a_name_is_needed() {
         let mut headers = HeaderMap::new();
         headers.insert("x-amz-meta-", HeaderValue::from_static("v"));
-        assert_eq!(UserMetadata::from_request(&headers).expect_err("bad").code, S3ErrorCode::InvalidArgument);
+        assert_eq!(
+            UserMetadata::from_request(super::Dialect::S3, &headers).expect_err("bad").code,
+            S3ErrorCode::InvalidArgument
+        );
     }
 
     proptest! {

@@ -128,7 +128,7 @@ impl CopyMetadata {
             None | Some("COPY") => Ok(Self::Copy),
             Some("REPLACE") => Ok(Self::Replace {
                 headers: read_standard_headers(request.headers.all()),
-                user_metadata: UserMetadata::from_request(request.headers.all())?,
+                user_metadata: UserMetadata::from_request(request.dialect(), request.headers.all())?,
             }),
             Some(other) => {
                 Err(S3Error::invalid_argument("x-amz-metadata-directive", other, "Unknown metadata directive."))

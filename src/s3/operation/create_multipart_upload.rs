@@ -57,7 +57,7 @@ impl S3Operation for CreateMultipartUpload {
             bucket,
             key,
             headers: read_standard_headers(all),
-            user_metadata: UserMetadata::from_request(all)?,
+            user_metadata: UserMetadata::from_request(request.dialect(), all)?,
             tags: request.tags()?,
             settings: ObjectSettings::parse(request)?,
             checksum: UploadChecksum::from_headers(all)?,

@@ -5,6 +5,7 @@ use cairn_types::{BucketName, ObjectKey};
 use super::arguments::{BucketConfiguration, RequestParameters};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::response::NoContent;
 
@@ -13,6 +14,7 @@ use crate::response::NoContent;
 pub struct DeleteBucketConfiguration {
     pub bucket: BucketName,
     pub kind: BucketConfiguration,
+    pub(crate) dialect: Dialect,
     /// Selects one configuration if a bucket can have several of this kind, as with inventories.
     pub id: Option<String>,
 }
@@ -29,7 +31,7 @@ impl S3Operation for DeleteBucketConfiguration {
 
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let kind = request.configuration()?;
-        Ok(Self { bucket, kind, id: request.query.nonempty("id").map(str::to_owned) })
+        Ok(Self { bucket, dialect: request.dialect(), kind, id: request.query.nonempty("id").map(str::to_owned) })
     }
 
     fn bucket(&self) -> Option<&BucketName> {

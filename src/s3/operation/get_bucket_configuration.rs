@@ -9,6 +9,7 @@ use cairn_types::{BucketName, ObjectKey};
 use super::arguments::{BucketConfiguration, RequestParameters, WhenUnset};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::response::{IntoResponse, Response};
 use crate::xml::XmlWriter;
@@ -19,6 +20,7 @@ use crate::xml::XmlWriter;
 pub struct GetBucketConfiguration {
     pub bucket: BucketName,
     pub kind: BucketConfiguration,
+    pub(crate) dialect: Dialect,
     /// Selects one configuration if a bucket can have several of this kind, as with inventories. `None` lists them all.
     pub id: Option<String>,
     /// Where a list of such configurations goes on.
@@ -37,7 +39,13 @@ impl S3Operation for GetBucketConfiguration {
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let kind = request.configuration()?;
         let parameter = |name| request.query.nonempty(name).map(str::to_owned);
-        Ok(Self { bucket, kind, id: parameter("id"), continuation_token: parameter("continuation-token") })
+        Ok(Self {
+            bucket,
+            dialect: request.dialect(),
+            kind,
+            id: parameter("id"),
+            continuation_token: parameter("continuation-token"),
+        })
     }
 
     fn bucket(&self) -> Option<&BucketName> {
@@ -112,8 +120,14 @@ mod tests {
     fn answer_when_unset(parameter: &str, id: Option<&str>) -> String {
         let kind = BucketConfiguration::from_name(parameter).expect(parameter);
         let bucket = BucketName::parse("bkt").expect("name");
-        match (GetBucketConfiguration { bucket, kind, id: id.map(str::to_owned), continuation_token: None })
-            .answer_when_unset()
+        match (GetBucketConfiguration {
+            bucket,
+            kind,
+            id: id.map(str::to_owned),
+            continuation_token: None,
+            dialect: super::Dialect::S3,
+        })
+        .answer_when_unset()
         {
             UnsetAnswer::Error(error) => format!("{} {}", error.code.status().as_u16(), error.code.as_str()),
             UnsetAnswer::Document(xml) => {

@@ -9,9 +9,11 @@ use super::arguments::RequestParameters;
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::condition::ReadConditions;
+use crate::dialect::Dialect;
 use crate::encryption::CustomerKey;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{format_http_date, parse_date, write_standard_headers};
+use crate::oss::object_headers::write_object_headers;
 use crate::range::{ByteRange, PartNumber, RequestRange};
 use crate::response::checksum_fields::{checksum_headers, part_checksum_header};
 use crate::response::{IntoResponse, ObjectFacts, PartFacts, Response, ResponseBody, ResponseHead};
@@ -69,6 +71,7 @@ pub struct ObjectRead {
     pub checksum_mode: ChecksumMode,
     /// The customer's key (SSE-C) that decrypts the object.
     pub customer_key: Option<CustomerKey>,
+    pub(crate) dialect: Dialect,
 }
 
 impl ObjectRead {
@@ -86,6 +89,7 @@ impl ObjectRead {
             overrides: ResponseOverrides::parse(request)?,
             checksum_mode: ChecksumMode::parse(request)?,
             customer_key: CustomerKey::of_headers(request.headers)?,
+            dialect: request.dialect(),
         })
     }
 }
@@ -243,7 +247,10 @@ impl ObjectRead {
         let selected = self.select(object, part)?;
         let mut head = ResponseHead::new(StatusCode::OK);
         write_standard_headers(&object.headers, &mut head.headers);
-        object.user_metadata.write(&mut head.headers);
+        match self.dialect {
+            Dialect::S3 => object.user_metadata.write(&mut head.headers),
+            Dialect::Oss => write_object_headers(&mut head, object, selected.bytes),
+        }
         validators(object).into_iter().for_each(|(name, value)| drop(head.headers.insert(name, value)));
         head.headers.insert(ACCEPT_RANGES, HeaderValue::from_static("bytes"));
         head.headers.insert(CONTENT_LENGTH, HeaderValue::from(selected.bytes.len));

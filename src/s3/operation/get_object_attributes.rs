@@ -201,6 +201,8 @@ mod tests {
     #[test]
     fn only_the_requested_attributes_are_shown() {
         let object = ObjectFacts {
+            crc64: None,
+            object_type: crate::response::ObjectType::Normal,
             size: 7,
             etag: ETag::new("e-1"),
             last_modified: UnixMillis(0),

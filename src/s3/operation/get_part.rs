@@ -9,6 +9,7 @@ use super::arguments::RequestParameters;
 use super::routing::{GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, ChecksumMode, OperationName, S3Operation};
 use crate::checksum::ChecksumValue;
+use crate::dialect::Dialect;
 use crate::encryption::ShownEncryption;
 use crate::error::S3Error;
 use crate::range::{ByteRange, PartNumber, RequestRange};
@@ -30,7 +31,7 @@ pub struct GetPart {
 
 impl S3Operation for GetPart {
     const NAME: OperationName<Self> = OperationName::Api("GetPart");
-    const ROUTE: S3Route = S3Route::GET.sub_resource("uploadId").if_parameter("part");
+    const ROUTE: S3Route = S3Route::GET.sub_resource("uploadId").if_parameter("part").only(Dialect::S3);
     // As in AWS, this operation does not accept an encryption key from the client (SSE-C).
     const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
     const IS_WRITE: bool = false;

@@ -7,6 +7,7 @@ use http::header::USER_AGENT;
 use super::arguments::RequestParameters;
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::notification::{EventFilter, EventSet};
 use crate::response::{IntoResponse, Response};
@@ -25,7 +26,7 @@ pub struct ListenBucketNotification {
 
 impl S3Operation for ListenBucketNotification {
     const NAME: OperationName<Self> = OperationName::Own("ListenBucketNotification");
-    const ROUTE: S3Route = S3Route::GET.if_parameter("events");
+    const ROUTE: S3Route = S3Route::GET.if_parameter("events").only(Dialect::S3);
     const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
     const IS_WRITE: bool = false;
 

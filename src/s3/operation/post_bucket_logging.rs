@@ -5,6 +5,7 @@ use cairn_types::{BucketName, ObjectKey};
 use super::arguments::RequestParameters;
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::response::Response;
 
@@ -16,7 +17,7 @@ pub struct PostBucketLogging {
 
 impl S3Operation for PostBucketLogging {
     const NAME: OperationName<Self> = OperationName::Api("PostBucketLogging");
-    const ROUTE: S3Route = S3Route::POST.sub_resource("logging");
+    const ROUTE: S3Route = S3Route::POST.sub_resource("logging").only(Dialect::S3);
     const HEADERS: GuardedHeaders = GuardedHeaders::NONE;
     const IS_WRITE: bool = true;
 

@@ -5,6 +5,7 @@ use cairn_types::{BucketName, ObjectKey};
 use super::arguments::{BucketConfiguration, DocumentChecksums, RequestParameters};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::lifecycle::{MINIMUM_SIZE_HEADER, MinimumSize};
 use crate::limits::{
@@ -18,6 +19,7 @@ use crate::response::{EmptyOk, IntoResponse, NoContent, Response};
 pub struct PutBucketConfiguration {
     pub bucket: BucketName,
     pub kind: BucketConfiguration,
+    pub(crate) dialect: Dialect,
     /// Selects one configuration if a bucket can have several of this kind, as with inventories.
     pub id: Option<String>,
     pub checksums: DocumentChecksums,
@@ -45,6 +47,7 @@ impl S3Operation for PutBucketConfiguration {
         let skips = request.headers.nonempty("x-amz-skip-destination-validation")?;
         Ok(Self {
             bucket,
+            dialect: request.dialect(),
             kind,
             id: request.query.nonempty("id").map(str::to_owned),
             checksums: DocumentChecksums::parse(request)?,

@@ -124,7 +124,7 @@ impl PutObject {
             bucket,
             key,
             headers: read_standard_headers(all),
-            user_metadata: UserMetadata::from_request(all)?,
+            user_metadata: UserMetadata::from_request(request.dialect(), all)?,
             tags: request.tags()?,
             settings: ObjectSettings::parse(request)?,
             write_offset: write_offset(request)?,

@@ -5,6 +5,7 @@ use http::{HeaderMap, Method};
 
 use super::{Operation, S3Request};
 use crate::address::Addressing;
+use crate::dialect::Dialect;
 use crate::head::RequestHead;
 use crate::response::ListEntry;
 use crate::response::list_entries::example;
@@ -23,7 +24,8 @@ pub(super) fn request(method: &Method, target: &str, headers: &[(&'static str, &
         map.insert(*name, HeaderValue::from_static(value));
     }
     let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
-    let head = RequestHead { method, authority: None, known_host: None, path, query, headers: &map };
+    let head =
+        RequestHead { method, authority: None, known_host: None, dialect: Dialect::S3, path, query, headers: &map };
     S3Request::parse(&head, &Addressing::default()).expect(target).operation
 }
 

@@ -11,8 +11,14 @@ use crate::xml::XmlWriter;
 const XML: HeaderValue = HeaderValue::from_static("application/xml");
 
 /// Turns the result of an operation into its response.
-pub trait IntoResponse {
+pub trait IntoResponse: Sized {
     fn into_response(self) -> Response;
+
+    /// Returns the response for an OSS client. Most differ from S3's only in the names of headers and in the XML
+    /// namespace, which [`crate::dialect`] adjusts afterwards.
+    fn into_oss_response(self) -> Response {
+        self.into_response()
+    }
 }
 
 /// Status and headers. The gateway adds the headers that every response has: `Date`, `Server` and the request's ids.

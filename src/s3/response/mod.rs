@@ -21,5 +21,5 @@ pub use access_control::{AccessControlOutput, ShownGrant, ShownGrantee};
 pub use body::{EmptyOk, IntoResponse, NoContent, Response, ResponseBody, ResponseHead};
 pub use list_entries::{ListEntry, ObjectEntry};
 pub use listed_metadata::ListedMetadata;
-pub use object_facts::{ObjectFacts, PartFacts, ShownSettings};
+pub use object_facts::{ObjectFacts, ObjectType, PartFacts, ShownSettings};
 pub use owner::Owner;

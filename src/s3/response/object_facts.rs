@@ -23,11 +23,34 @@ pub struct ObjectFacts {
     pub headers: StandardHeaders,
     pub user_metadata: UserMetadata,
     pub checksum: Option<ObjectChecksum>,
+    /// The CRC64-ECMA of all bytes, if it is known.
+    pub crc64: Option<u64>,
+    pub object_type: ObjectType,
     /// Number of parts. `None` if the object does not come from a multipart upload.
     pub parts_count: Option<u32>,
     /// `None` in a bucket without versioning.
     pub version_id: Option<VersionId>,
     pub settings: ShownSettings,
+}
+
+/// How an object was made. Only OSS shows this.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ObjectType {
+    Normal,
+    Multipart,
+    Appendable,
+    Symlink,
+}
+
+impl ObjectType {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Normal => "Normal",
+            Self::Multipart => "Multipart",
+            Self::Appendable => "Appendable",
+            Self::Symlink => "Symlink",
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -88,6 +111,13 @@ impl ResponseHead {
     pub(crate) fn show_encryption(&mut self, encryption: Option<&ShownEncryption>) {
         if let Some(encryption) = encryption {
             encryption.write(self);
+        }
+    }
+
+    /// Adds the CRC64-ECMA with which OSS's clients check a transfer.
+    pub fn show_crc64(&mut self, crc: Option<u64>) {
+        if let Some(crc) = crc {
+            self.headers.insert("x-oss-hash-crc64ecma", crc.into());
         }
     }
 

@@ -7,6 +7,7 @@ use http::header::ORIGIN;
 use crate::address::{Resource, request_host};
 use crate::condition::ReadConditions;
 use crate::cors::Preflight;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::header::RequestHeaders;
@@ -96,6 +97,7 @@ impl PageRequest<'_> {
             overrides: ResponseOverrides::default(),
             checksum_mode: ChecksumMode::Off,
             customer_key: None,
+            dialect: Dialect::S3,
         }
     }
 }

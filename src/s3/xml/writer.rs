@@ -5,6 +5,7 @@ use std::fmt::{Display, Write};
 use cairn_types::s3::ETag;
 
 use crate::address::encode_key;
+use crate::dialect::Dialect;
 use crate::operation::KeyEncoding;
 
 /// The first line of every document.
@@ -19,12 +20,25 @@ pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 pub struct XmlWriter {
     text: String,
     open: Vec<&'static str>,
+    dialect: Dialect,
 }
 
 impl XmlWriter {
     /// Begins a document whose root element is in S3's namespace.
     pub fn new(root: &'static str) -> Self {
         Self::in_namespace(root, "http://s3.amazonaws.com/doc/2006-03-01/")
+    }
+
+    /// Begins a document that both dialects have. OSS's has no namespace, and its entity tags are in upper case.
+    pub fn in_dialect(root: &'static str, dialect: Dialect) -> Self {
+        match dialect {
+            Dialect::S3 => Self::new(root),
+            Dialect::Oss => Self { dialect, ..Self::without_namespace(root) },
+        }
+    }
+
+    pub fn dialect(&self) -> Dialect {
+        self.dialect
     }
 
     /// Begins a document whose root element is in this namespace.
@@ -34,12 +48,12 @@ impl XmlWriter {
         for piece in ["<", root, " xmlns=\"", namespace, "\">"] {
             text.push_str(piece);
         }
-        Self { text, open: vec![root] }
+        Self { text, open: vec![root], dialect: Dialect::S3 }
     }
 
     /// Begins a document whose root element has no namespace.
     pub fn without_namespace(root: &'static str) -> Self {
-        let mut writer = Self { text: String::with_capacity(512), open: Vec::new() };
+        let mut writer = Self { text: String::with_capacity(512), open: Vec::new(), dialect: Dialect::S3 };
         writer.text.push_str(DECLARATION);
         writer.open(root);
         writer
@@ -47,7 +61,7 @@ impl XmlWriter {
 
     /// Begins elements that become part of another document.
     pub fn fragment() -> Self {
-        Self { text: String::new(), open: Vec::new() }
+        Self { text: String::new(), open: Vec::new(), dialect: Dialect::S3 }
     }
 
     /// Returns the number of bytes written so far.
@@ -128,7 +142,11 @@ impl XmlWriter {
 
     /// Writes `<ETag>`, with quotes around the tag.
     pub fn etag(&mut self, etag: &ETag) -> &mut Self {
-        self.text("ETag", &etag.quoted())
+        let mut quoted = etag.quoted();
+        if self.dialect == Dialect::Oss {
+            quoted.make_ascii_uppercase();
+        }
+        self.text("ETag", &quoted)
     }
 
     /// Closes all open elements and returns the document.

@@ -32,6 +32,7 @@ from .signing import Signer
 from .waiting import DEADLINE_SECONDS, wait_until
 
 DOMAIN = "s3.cairn.test"
+OSS_DOMAIN = "oss.cairn.test"  # for `--oss-domain`, which the shared stores do not have
 DISK_COUNT = 6
 NO_MAJORITY = "waiting for a majority of the metadata members"
 SEGMENT_SIZE = "64MiB"  # less than the default, so that tests fill segments and disks reserve little space

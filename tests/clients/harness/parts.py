@@ -18,6 +18,7 @@ class Part(StrEnum):
     CLUSTER = "cluster"
     REGIONS = "regions"
     MIGRATION = "migration"
+    OSS = "oss"
     SDKS = "sdks"
     CONSOLE = "console"
     BROKERS = "brokers"
@@ -31,8 +32,9 @@ class Part(StrEnum):
 CHAOS = CHECKOUT / "chaos"
 CONSOLE = CHECKOUT / "tests" / "clients" / "console"
 MIGRATION = CHECKOUT / "tests" / "clients" / "migration"
+OSS = CHECKOUT / "tests" / "clients" / "oss"
 HADOOP = CHECKOUT / "tests" / "clients" / "hadoop"
-FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, HADOOP, CHAOS)
+FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, OSS, HADOOP, CHAOS)
 
 # Short scenarios that give `core` a proof of the features whose other tests are in other parts.
 CORE_SCENARIOS = {
@@ -138,6 +140,8 @@ def part_of(test: pytest.Function) -> Part:
         return Part.CORE if names & CORE_SCENARIOS else Part.CONSOLE
     if test.path.is_relative_to(MIGRATION):
         return Part.CORE if names & CORE_SCENARIOS else Part.MIGRATION
+    if test.path.is_relative_to(OSS):
+        return Part.CORE if names & CORE_SCENARIOS else Part.OSS
     if test.path.is_relative_to(HADOOP):
         return Part.HADOOP
     if "kubernetes" in marks:

@@ -9,6 +9,7 @@ pub(super) enum Part {
     Cluster,
     Regions,
     Migration,
+    Oss,
     Sdks,
     Console,
     Brokers,
@@ -21,12 +22,13 @@ pub(super) enum Part {
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 12] = [
+    pub(super) const ALL: [Self; 13] = [
         Self::Rust,
         Self::Core,
         Self::Cluster,
         Self::Regions,
         Self::Migration,
+        Self::Oss,
         Self::Sdks,
         Self::Console,
         Self::Brokers,
@@ -48,6 +50,7 @@ impl Part {
             Self::Cluster => "cluster",
             Self::Regions => "regions",
             Self::Migration => "migration",
+            Self::Oss => "oss",
             Self::Sdks => "sdks",
             Self::Console => "console",
             Self::Brokers => "brokers",

@@ -20,7 +20,7 @@ use super::{AuthorisedBucket, ObjectCheck, retry_on_change};
 use crate::access::missing_object::reveals_absence;
 use crate::access::right::{Right, RightTarget};
 use crate::access::ruling::{TargetState, decide_right, is_always_denied};
-use crate::request::{Answer, CallFailure, Reply};
+use crate::request::{CallFailure, Reply};
 
 /// The [`ObjectCheck`] that waits until the operation has found its version.
 #[derive(Clone, Default)]
@@ -90,9 +90,9 @@ impl Deref for Admitted {
     }
 }
 
-impl<T> From<AdmittedReply<T>> for Answer {
+impl<T> From<AdmittedReply<T>> for Reply<T> {
     fn from(reply: AdmittedReply<T>) -> Self {
-        reply.0.into()
+        reply.0
     }
 }
 

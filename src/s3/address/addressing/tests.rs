@@ -5,6 +5,7 @@ use http::{HeaderMap, Method};
 use proptest::prelude::{prop_assert, proptest};
 
 use super::{AddressStyles, Addressing, AddressingError, Resource};
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
@@ -16,8 +17,15 @@ fn resolve(styles: AddressStyles, host: &str, path: &str) -> Result<Resource, S3
     };
     let mut headers = HeaderMap::new();
     headers.insert(HOST, HeaderValue::from_str(host).expect("host"));
-    let head =
-        RequestHead { method: &Method::GET, authority: None, known_host: None, path, query: None, headers: &headers };
+    let head = RequestHead {
+        method: &Method::GET,
+        authority: None,
+        known_host: None,
+        dialect: Dialect::S3,
+        path,
+        query: None,
+        headers: &headers,
+    };
     Addressing::new(domains, styles).expect("good").resolve(&head).map(|address| address.resource)
 }
 
@@ -38,6 +46,7 @@ fn a_path_may_name_the_namespace_of_its_bucket() {
             method: &Method::GET,
             authority: None,
             known_host: None,
+            dialect: Dialect::S3,
             path,
             query: None,
             headers: &headers,
@@ -167,6 +176,7 @@ fn a_request_has_one_host() {
             method: &Method::GET,
             authority,
             known_host: None,
+            dialect: Dialect::S3,
             path: "/",
             query: None,
             headers: &headers,

@@ -11,6 +11,7 @@ use crate::auth::encoding::{canonical_path, uri_encode};
 use crate::auth::query_parameters::QueryParameters;
 use crate::auth::scope::Scope;
 use crate::auth::{ChunkChain, SecretKey, SigningKeyCache, v2};
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::payload::PayloadMode;
@@ -147,7 +148,15 @@ impl Signer {
     ) -> Result<String, S3Error> {
         let query = QueryParameters::parse(request.query)?;
         let UnsignedRequest { method, path, .. } = request;
-        let head = RequestHead { method, authority: None, known_host: None, path, query: request.query, headers };
+        let head = RequestHead {
+            method,
+            authority: None,
+            known_host: None,
+            dialect: Dialect::S3,
+            path,
+            query: request.query,
+            headers,
+        };
         let date = expires.seconds().to_string();
         let text =
             StringToSign { head: &head, query: &query, bucket: virtual_host_bucket, date: &date, presigned: true };

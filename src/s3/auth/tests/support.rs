@@ -8,6 +8,7 @@ use crate::auth::sign::{Signer, UnsignedRequest};
 use crate::auth::{
     AuthSettings, Claim, ClaimContext, SecretKey, Service, SigV2, SignedClaim, SigningKeyCache, Verified,
 };
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::payload::PayloadMode;
@@ -106,6 +107,7 @@ impl Request {
             headers: &self.headers,
             authority: None,
             known_host: None,
+            dialect: Dialect::S3,
         }
     }
 

@@ -5,6 +5,7 @@ use cairn_types::{AccountId, BucketName, ObjectKey, UploadId, VersionId};
 
 use super::BucketConfiguration;
 use crate::acl::RequestedAcl;
+use crate::dialect::Dialect;
 use crate::encryption::RequestedEncryption;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, WebsiteRedirect, read_storage_class};
@@ -26,6 +27,10 @@ pub struct RequestParameters<'a> {
 }
 
 impl RequestParameters<'_> {
+    pub(crate) fn dialect(&self) -> Dialect {
+        self.headers.dialect()
+    }
+
     /// Reads `versionId`.
     pub(crate) fn version_id(&self) -> Result<Option<VersionId>, S3Error> {
         match self.query.get("versionId") {

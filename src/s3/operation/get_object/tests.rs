@@ -8,6 +8,7 @@ use http::{HeaderMap, Method};
 
 use super::{ByteRange, GetObject, GetObjectOutput, ObjectFacts, PartFacts, PartNumber};
 use crate::address::Addressing;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::header::UserMetadata;
@@ -17,6 +18,8 @@ use crate::response::checksum_fields::example;
 
 fn object(parts_count: Option<u32>) -> ObjectFacts {
     ObjectFacts {
+        crc64: None,
+        object_type: crate::response::ObjectType::Normal,
         size: 10,
         etag: ETag::new("e"),
         last_modified: UnixMillis(1_000),
@@ -39,6 +42,7 @@ fn read(query: &str, pairs: &[(&'static str, &'static str)], object: &ObjectFact
         method: &Method::GET,
         authority: None,
         known_host: None,
+        dialect: Dialect::S3,
         path: "/bkt/k",
         query: Some(query),
         headers: &headers,

@@ -79,7 +79,7 @@ impl GuardedHeaders {
         {
             return Err(S3Error::not_implemented_header(name));
         }
-        headers.all().keys().try_for_each(|name| self.refuse_by_prefix(name.as_str()))
+        headers.names().try_for_each(|name| self.refuse_by_prefix(name))
     }
 
     fn refuse_by_prefix(self, name: &str) -> Result<(), S3Error> {

@@ -20,9 +20,10 @@ use self::route::RouteRequest;
 use super::arguments::{BucketConfiguration, RequestParameters};
 use super::{Operation, S3Operation};
 use crate::address::{Addressing, Namespace, Resource, request_host};
+use crate::dialect::{Dialect, names as oss_names};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
-use crate::header::{RequestHeaders, check_header_names, is_header_name};
+use crate::header::{RequestHeaders, check_header_names};
 use crate::names::{OPERATIONS_NOT_BUILT, PARAMETERS_NOT_BUILT, PARAMETERS_READ, SUB_RESOURCES, has};
 use crate::query::Query;
 
@@ -58,7 +59,7 @@ impl S3Request {
 
     /// Parses a request even if its operation is not implemented.
     pub(crate) fn parse_any(head: &RequestHead<'_>, addressing: &Addressing) -> Result<Self, S3Error> {
-        let query = Query::parse(head.query)?;
+        let query = Query::of(head)?;
         let headers = RequestHeaders::of(head, &query)?;
         let parameters = RequestParameters { query: &query, headers: &headers };
         let Routed { operation, namespace, ignored_headers } = route(head, addressing, parameters)?;
@@ -157,9 +158,13 @@ fn parse_as<O: S3Operation>(request: RouteRequest<'_>, resource: O::Resource) ->
 fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> Result<Option<&'q str>, S3Error> {
     let is_read = matches!(*method, Method::GET | Method::HEAD);
     let is_object = matches!(resource, Resource::Object { .. });
+    let (sub_resources, read, not_built) = match query.dialect() {
+        Dialect::S3 => (SUB_RESOURCES, PARAMETERS_READ, PARAMETERS_NOT_BUILT),
+        Dialect::Oss => (oss_names::sub_resources_of(resource), oss_names::PARAMETERS, oss_names::PARAMETERS_NOT_BUILT),
+    };
     let mut found: Option<&str> = None;
-    for (name, value) in query.iter().filter(|(name, _)| !is_header_name(name)) {
-        if has(SUB_RESOURCES, name) {
+    for (name, value) in query.iter().filter(|(name, _)| !query.is_header_name(name)) {
+        if has(sub_resources, name) {
             if let Some(first) = found.replace(name) {
                 let message = format!("Conflicting query string parameters: {first}, {name}");
                 return Err(S3Error::invalid_argument("ResourceType", first, message));
@@ -170,8 +175,8 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
             if !is_served(value) {
                 return Err(S3Error::not_implemented_parameter(&format!("x-id={value}")));
             }
-        } else if !has(PARAMETERS_READ, name) {
-            let is_ignored = is_read && (is_object || !value.is_empty()) && !has(PARAMETERS_NOT_BUILT, name);
+        } else if !has(read, name) {
+            let is_ignored = is_read && (is_object || !value.is_empty()) && !has(not_built, name);
             if !is_ignored {
                 return Err(S3Error::not_implemented_parameter(name));
             }

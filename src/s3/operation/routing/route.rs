@@ -2,8 +2,8 @@
 
 use http::Method;
 
+use crate::dialect::Dialect;
 use crate::error::S3Error;
-use crate::header::is_header_name;
 use crate::operation::arguments::{BucketConfiguration, RequestParameters};
 
 /// The method, the sub-resource and the query parameters of an operation. For example, the route of `UploadPart` is
@@ -13,6 +13,8 @@ pub struct S3Route {
     method: &'static Method,
     sub_resource: SubResource,
     marker: Marker,
+    /// `None` if both dialects have the operation.
+    dialect: Option<Dialect>,
     parameters: &'static [&'static str],
 }
 
@@ -52,10 +54,10 @@ impl S3Route {
     pub(crate) const OPTIONS: Self = Self::new(&Method::OPTIONS);
 
     const fn new(method: &'static Method) -> Self {
-        Self { method, sub_resource: SubResource::None, marker: Marker::None, parameters: &[] }
+        Self { method, sub_resource: SubResource::None, marker: Marker::None, dialect: None, parameters: &[] }
     }
 
-    /// Requires a sub-resource. The name must be listed in `names::SUB_RESOURCES`.
+    /// Requires a sub-resource. The name must be listed in `names.rs`, or for OSS in `dialect/names.rs`.
     pub(crate) const fn sub_resource(self, name: &'static str) -> Self {
         Self { sub_resource: SubResource::Named(name), ..self }
     }
@@ -64,6 +66,11 @@ impl S3Route {
     /// configuration match.
     pub(crate) const fn configuration(self, accepts: fn(BucketConfiguration) -> bool) -> Self {
         Self { sub_resource: SubResource::Configuration(accepts), ..self }
+    }
+
+    /// Keeps the operation from the other dialect.
+    pub(crate) const fn only(self, dialect: Dialect) -> Self {
+        Self { dialect: Some(dialect), ..self }
     }
 
     pub(crate) const fn if_header(self, name: &'static str) -> Self {
@@ -87,6 +94,7 @@ impl S3Route {
     #[inline]
     pub(super) fn matches(&self, request: RouteRequest<'_>) -> bool {
         self.method == request.method
+            && self.dialect.is_none_or(|only| only == request.parameters.dialect())
             && self.sub_resource.matches(request.sub_resource)
             && self.marker.is_in(request.parameters)
     }
@@ -97,7 +105,11 @@ impl S3Route {
             return Ok(());
         }
         let query = request.parameters.query;
-        match query.iter().find(|(name, _)| !self.allows_parameter(name, request.sub_resource)) {
+        // A presigned URL can carry headers in its query, such as `x-amz-acl`.
+        match query
+            .iter()
+            .find(|(name, _)| !query.is_header_name(name) && !self.allows_parameter(name, request.sub_resource))
+        {
             None => Ok(()),
             Some(("versionId", _)) => {
                 Err(S3Error::invalid_argument("versionId", "", "This operation does not accept a version-id."))
@@ -111,8 +123,7 @@ impl S3Route {
             // SDKs send the operation's name in `x-id`. `id` selects one of several configurations of the same kind.
             "x-id" => true,
             "id" if sub_resource.and_then(BucketConfiguration::from_name).is_some_and(|kind| kind.has_ids()) => true,
-            // A presigned URL can carry headers in its query, such as `x-amz-acl`.
-            _ => sub_resource == Some(name) || is_header_name(name) || self.parameters.contains(&name),
+            _ => sub_resource == Some(name) || self.parameters.contains(&name),
         }
     }
 
@@ -121,13 +132,18 @@ impl S3Route {
     #[cfg(test)]
     pub(super) fn hides(&self, later: &Self) -> bool {
         let shares_sub_resource = self.sub_resources().any(|name| later.sub_resource.matches(name));
-        self.method == later.method && shares_sub_resource && [Marker::None, later.marker].contains(&self.marker)
+        let shares_dialect = self.dialect.is_none() || self.dialect == later.dialect;
+        self.method == later.method
+            && shares_dialect
+            && shares_sub_resource
+            && [Marker::None, later.marker].contains(&self.marker)
     }
 
     /// Returns the known sub-resources that this route matches. `None` stands for a query without a sub-resource.
     #[cfg(test)]
     pub(super) fn sub_resources(&self) -> impl Iterator<Item = Option<&'static str>> {
-        let known = crate::names::SUB_RESOURCES.iter().copied().map(Some);
+        let known =
+            crate::names::SUB_RESOURCES.iter().copied().chain(crate::dialect::names::all_sub_resources()).map(Some);
         known.chain([None]).filter(|name| self.sub_resource.matches(*name))
     }
 }

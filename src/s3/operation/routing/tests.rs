@@ -12,6 +12,7 @@ use super::{
     is_served,
 };
 use crate::address::Addressing;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::limits;
@@ -35,7 +36,15 @@ fn parse(method: &str, target: &str, pairs: Headers<'_>) -> Result<S3Request, S3
     }
     let method = Method::from_bytes(method.as_bytes()).expect("method");
     let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
-    let head = RequestHead { method: &method, authority: None, known_host: None, path, query, headers: &headers };
+    let head = RequestHead {
+        method: &method,
+        authority: None,
+        known_host: None,
+        dialect: Dialect::S3,
+        path,
+        query,
+        headers: &headers,
+    };
     S3Request::parse(&head, &Addressing::default())
 }
 
@@ -295,7 +304,15 @@ fn parse_any_operation(method: &str, target: &str, pairs: Headers<'_>) -> Operat
     }
     let method = Method::from_bytes(method.as_bytes()).expect("method");
     let (path, query) = target.split_once('?').map_or((target, None), |(path, query)| (path, Some(query)));
-    let head = RequestHead { method: &method, authority: None, known_host: None, path, query, headers: &headers };
+    let head = RequestHead {
+        method: &method,
+        authority: None,
+        known_host: None,
+        dialect: Dialect::S3,
+        path,
+        query,
+        headers: &headers,
+    };
     let request = S3Request::parse_any(&head, &Addressing::default());
     request.unwrap_or_else(|error| panic!("{method} {target}: {error}")).operation
 }
@@ -768,7 +785,7 @@ proptest! {
         }
         let method = Method::from_bytes(method.as_bytes()).expect("method");
         let (path, query) = target.split_once('?').expect("a query");
-        let head = RequestHead { method: &method, authority: None, known_host: None, path, query: Some(query), headers: &headers };
+        let head = RequestHead { method: &method, authority: None, known_host: None, dialect: Dialect::S3, path, query: Some(query), headers: &headers };
         if let Err(error) = S3Request::parse(&head, &Addressing::default()) {
             prop_assert!(error.code.status().as_u16() >= 400);
         }

@@ -1,0 +1,86 @@
+//! Errors as OSS's clients expect them.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::{Method, StatusCode};
+
+use super::{Dialect, names};
+use crate::error::{RequestIds, S3Error, S3ErrorCode};
+use crate::limits::OSS_ERROR_HEADER_BYTES_MAX;
+use crate::response::Response;
+
+/// OSS numbers the causes of an error in `<EC>`. This number stands for a cause that Cairn has no number for.
+const NO_CAUSE: &str = "0000-00000000";
+
+impl Dialect {
+    /// Returns the code that a client of this dialect gets for an error.
+    pub fn error_code(self, error: &S3Error) -> S3ErrorCode {
+        match self {
+            Self::S3 => error.code,
+            Self::Oss => error.code_in_oss().unwrap_or_else(|| oss_code(error.code)),
+        }
+    }
+
+    /// Builds the response to a failed request.
+    pub fn refuse(self, error: &S3Error, method: &Method, ids: RequestIds<'_>) -> Response {
+        if self == Self::S3 {
+            return error.to_response(method, ids);
+        }
+        let error = respelled(error);
+        let mut response = error.to_response(method, ids);
+        if response.head.status == StatusCode::NOT_MODIFIED {
+            return response;
+        }
+        response.head.text("x-oss-ec", cause_of(&error).unwrap_or(NO_CAUSE));
+        if *method == Method::HEAD {
+            let whole = Some(error.to_xml(ids)).filter(|xml| xml.len() <= OSS_ERROR_HEADER_BYTES_MAX);
+            let xml = whole.unwrap_or_else(|| S3Error::new(error.code).to_xml(ids));
+            response.head.text("x-oss-err", &STANDARD.encode(xml));
+        }
+        response
+    }
+}
+
+fn cause_of(error: &S3Error) -> Option<&str> {
+    error.elements().iter().find(|(name, _)| *name == "EC").map(|(_, text)| text.as_str())
+}
+
+/// Returns the error with OSS's code, and with OSS's name for the header that it blames.
+fn respelled(error: &S3Error) -> S3Error {
+    let code = Dialect::Oss.error_code(error);
+    let mut spelled = match code {
+        _ if error.message != error.code.message() => S3Error::with_message(code, error.message.clone()),
+        S3ErrorCode::InvalidAccessKeyId => S3Error::with_message(code, "The access key does not exist."),
+        _ if error.code_in_oss().is_some() => S3Error::new(code),
+        _ => S3Error::with_message(code, error.message.clone()),
+    };
+    for (name, text) in error.elements() {
+        spelled = match (*name, names::oss_header(text)) {
+            ("ArgumentName" | "Header", Some(header)) => {
+                spelled.message = spelled.message.replace(text, header).into();
+                spelled.element(name, header)
+            }
+            ("AWSAccessKeyId", _) => spelled.element("OSSAccessKeyId", text),
+            _ => spelled.element(name, text),
+        };
+    }
+    if cause_of(error).is_none() {
+        spelled = spelled.element("EC", NO_CAUSE);
+    }
+    error.headers().iter().fold(spelled, |spelled, (name, value)| spelled.header(name.clone(), value.clone()))
+}
+
+fn oss_code(code: S3ErrorCode) -> S3ErrorCode {
+    match code {
+        S3ErrorCode::BadDigest => S3ErrorCode::InvalidDigest,
+        S3ErrorCode::BucketAlreadyOwnedByYou => S3ErrorCode::BucketAlreadyExists,
+        S3ErrorCode::ExpiredToken => S3ErrorCode::SecurityTokenExpired,
+        S3ErrorCode::InvalidStorageClass | S3ErrorCode::MetadataTooLarge => S3ErrorCode::InvalidArgument,
+        S3ErrorCode::InvalidToken => S3ErrorCode::InvalidSecurityToken,
+        S3ErrorCode::KeyTooLongError => S3ErrorCode::InvalidObjectName,
+        S3ErrorCode::NoSuchLifecycleConfiguration => S3ErrorCode::NoSuchLifecycle,
+        S3ErrorCode::ReplicationConfigurationNotFoundError => S3ErrorCode::NoSuchReplicationConfiguration,
+        S3ErrorCode::ServerSideEncryptionConfigurationNotFoundError => S3ErrorCode::NoSuchServerSideEncryptionRule,
+        other => other,
+    }
+}
