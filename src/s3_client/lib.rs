@@ -1,7 +1,8 @@
-//! A small S3 client for our replacement of MinIO's client `mc`. It works with any S3 server, so that `mc mirror` can
-//! copy from MinIO.
+//! A small S3 client for commands, such as our replacement of MinIO's client `mc`. It works with any S3 server, so that
+//! `mc mirror` can copy from MinIO.
 
 pub mod anonymous;
+pub mod rclone;
 
 use std::time::Duration;
 
@@ -44,6 +45,8 @@ pub struct Keys {
 
 /// A request before it is signed.
 pub struct Call {
+    /// The service in the signature's scope.
+    service: &'static str,
     method: Method,
     path: String,
     query: Vec<String>,
@@ -67,7 +70,7 @@ impl Call {
     /// Begins a request. `path` is `BUCKET/KEY` or `BUCKET`. An empty path asks for the list of buckets.
     pub fn new(method: Method, path: &str) -> Self {
         let path = format!("/{}", uri_encode_path(path.as_bytes()));
-        Self { method, path, query: Vec::new(), headers: HeaderMap::new(), body: Bytes::new() }
+        Self { service: "s3", method, path, query: Vec::new(), headers: HeaderMap::new(), body: Bytes::new() }
     }
 
     pub fn query(mut self, name: &'static str, value: &str) -> Self {
@@ -148,6 +151,7 @@ impl S3Client {
         headers.insert(header::HOST, self.http.endpoint().host_header());
         if let Some(keys) = &self.keys {
             let signer = Signer::new(keys.access_key.clone(), SecretKey::new(keys.secret_key.clone()), region.into());
+            let signer = signer.with_service(call.service);
             let unsigned = UnsignedRequest { method: &call.method, path: &call.path, query: query.as_deref() };
             let payload = PayloadMode::Signed(Sha256::digest(&call.body).into());
             signer.sign_headers(unsigned, headers, payload, self.http.clock().wall())?;
