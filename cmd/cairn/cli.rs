@@ -8,7 +8,7 @@ use cairn_config::{Role, keys_of};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
 use crate::examples::with_examples;
-use crate::{admin, completions, migrate};
+use crate::{admin, auth_proxy, compartment, completions, migrate};
 
 pub(crate) fn run() -> Result<()> {
     let matches = command().get_matches();
@@ -17,6 +17,8 @@ pub(crate) fn run() -> Result<()> {
         ("cluster", matches) => cairn_cluster::run(matches),
         ("admin", matches) => admin::run(matches),
         ("migrate", matches) => migrate::run(matches),
+        ("compartment", matches) => compartment::run(matches),
+        ("auth-proxy", matches) => auth_proxy::run(matches),
         ("bench", matches) => cairn_bench::run(BenchArguments::from_arg_matches(matches)?),
         ("kubernetes", matches) => cairn_kubernetes::run(matches),
         ("completions", matches) => completions::run(matches, command()),
@@ -39,6 +41,8 @@ pub(crate) fn command() -> Command {
         .subcommand(cairn_cluster::command())
         .subcommand(admin::command())
         .subcommand(migrate::command())
+        .subcommand(compartment::command())
+        .subcommand(auth_proxy::command())
         .subcommand(cairn_kubernetes::command())
         .subcommand(BenchArguments::augment_args(Command::new("bench")))
         .subcommand(completions::command());

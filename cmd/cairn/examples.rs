@@ -76,6 +76,7 @@ const EXAMPLES: &[&str] = &[
     "cairn admin account show sales",
     "cairn admin account disable sales",
     "cairn admin account enable sales",
+    "cairn admin account set-compartment sales /sandbox",
     "cairn admin account delete sales",
     "cairn admin user create alice --account sales",
     "cairn admin user list --account sales",
@@ -201,6 +202,9 @@ const EXAMPLES: &[&str] = &[
     "cairn bench website --dir /srv/bench",
     "cairn bench identity --dir /srv/bench",
     "cairn bench floor --dir /srv/bench",
+    "cairn compartment show ledgers",
+    "cairn compartment move ledgers /finance/eu",
+    "cairn auth-proxy --endpoint https://s3.example.org",
     "cairn completions bash",
 ];
 

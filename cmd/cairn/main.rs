@@ -4,12 +4,15 @@
 //! This crate has the command line, and the commands of `cairn admin`. All else is in the libraries under `src`.
 
 mod admin;
+mod auth_proxy;
 mod cli;
+mod compartment;
 mod completions;
 mod examples;
 mod migrate;
 #[cfg(test)]
 mod reference_page;
+mod s3_endpoint;
 
 use std::process::ExitCode;
 

@@ -1,6 +1,7 @@
 //! Operations on accounts.
 
 use cairn_catalog::command::{self, PutAccount, VersionCheck};
+use cairn_catalog::format::COMPARTMENT_FORMAT;
 use cairn_catalog::query::{self, NamedAccount};
 use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
 use cairn_iam::store::Transaction;
@@ -9,7 +10,9 @@ use cairn_model::admin::{
     NamespaceName, Perform,
 };
 use cairn_model::failover::note_deletion;
+use cairn_model::unfinished_upgrade;
 use cairn_runtime::boxed;
+use cairn_s3::configuration::Compartment;
 use cairn_types::{AccountId, CanonicalId};
 use serde::{Deserialize, Serialize};
 
@@ -73,6 +76,15 @@ pub struct SetAccountState {
     pub state: EnabledState,
 }
 
+/// Chooses the compartment of an account's new buckets. Existing buckets stay where they are.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetDefaultCompartment {
+    pub account: AccountReference,
+    /// A path such as `/finance/eu`, or `/`.
+    pub compartment: String,
+}
+
 /// Deletes an account together with its own access keys and policies. The account must have no users and no buckets.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -87,6 +99,9 @@ pub struct AccountInfo {
     pub display_name: String,
     pub email: String,
     pub namespace: Option<String>,
+    /// The compartment of new buckets. Absent means `/`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_compartment: Option<String>,
     pub state: EnabledState,
     /// Whether the account may administer the cluster.
     pub administrator: bool,
@@ -103,6 +118,7 @@ impl AccountInfo {
             display_name: row.name,
             email: row.email,
             namespace: (!row.namespace.is_empty()).then_some(row.namespace),
+            default_compartment: row.default_compartment,
             state: match row.state {
                 AccountState::Active => EnabledState::Active,
                 AccountState::Disabled => EnabledState::Disabled,
@@ -211,16 +227,44 @@ impl Perform for SetAccountState {
         if found.row.administrator && self.state == EnabledState::Disabled {
             return Err(AdminError::Protected("the administrator's account cannot be disabled"));
         }
-        let check = VersionCheck::Is(found.row.version);
         found.row.state = match self.state {
             EnabledState::Active => AccountState::Active,
             EnabledState::Disabled => AccountState::Disabled,
         };
-        let put = PutAccount { id: found.id.clone(), check, row: found.row.clone(), ..PutAccount::default() };
-        let entity = Entity::Account(self.account.to_string());
-        by.submit(put).await.map_err(|error| AdminError::of(error, entity))?;
-        Ok(AccountInfo::of(found))
+        replace(by, found, &self.account).await
     }
+}
+
+impl Perform for SetDefaultCompartment {
+    type Answer = AccountInfo;
+
+    fn about(&self) -> String {
+        format!("{}: compartment {:?}", Entity::Account(self.account.to_string()), self.compartment)
+    }
+
+    #[boxed]
+    async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
+        let compartment = Compartment::from_path(&self.compartment);
+        let compartment = compartment.map_err(|error| AdminError::Invalid(error.message.to_string()))?;
+        if let Some(advice) = unfinished_upgrade(&by.model, COMPARTMENT_FORMAT).await? {
+            return Err(AdminError::NeedsUpgrade(format!("compartments need a finished upgrade. {advice}")));
+        }
+        let mut found = by.account_to_change(Some(&self.account)).await?;
+        found.row.default_compartment = compartment.into_stored();
+        replace(by, found, &self.account).await
+    }
+}
+
+/// Stores a changed account, unless somebody else has changed it since it was read.
+async fn replace(
+    by: &Administrator,
+    changed: NamedAccount,
+    name: &AccountReference,
+) -> Result<AccountInfo, AdminError> {
+    let check = VersionCheck::Is(changed.row.version);
+    let put = PutAccount { id: changed.id.clone(), check, row: changed.row.clone(), ..PutAccount::default() };
+    by.submit(put).await.map_err(|error| AdminError::of(error, Entity::Account(name.to_string())))?;
+    Ok(AccountInfo::of(changed))
 }
 
 impl Perform for DeleteAccount {

@@ -39,6 +39,8 @@ routes! {
         POST "/admin/v1/account/show", Viewer, Perform(account::ShowAccount);
         /// Enables or disables an account, with its access keys and those of its users.
         POST "/admin/v1/account/set-state", Administrator, Perform(account::SetAccountState);
+        /// Chooses the compartment of an account's new buckets.
+        POST "/admin/v1/account/set-compartment", Administrator, Perform(account::SetDefaultCompartment);
         /// Deletes an account that has no users and no buckets.
         POST "/admin/v1/account/delete", Administrator, Perform(account::DeleteAccount);
     }

@@ -58,6 +58,9 @@ pub const OBJECT_KINDS_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, the shards enforce the quotas of buckets and accounts.
 pub const QUOTA_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, buckets have compartments, and a new bucket gets the default compartment of its owner.
+pub const COMPARTMENT_FORMAT: FormatNumber = FormatNumber(2);
+
 /// From this format on, the cluster stores the progress of jobs, lifecycle rules, inventories, pools and tiers.
 pub const LIFECYCLE_FORMAT: FormatNumber = FormatNumber(2);
 

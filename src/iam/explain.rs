@@ -84,6 +84,8 @@ impl Simulation {
 
     /// Decides for the resource with this ARN. `bucket` is the bucket in the ARN, if its policy and ACL shall count.
     pub fn decide(&self, action: Action, arn: &str, bucket: Option<&BucketAccess>) -> Decision {
+        let moved = bucket.and_then(|bucket| self.in_given_compartment(bucket));
+        let bucket = moved.as_ref().or(bucket);
         let key = S3Arn::parse(arn).and_then(|arn| arn.key);
         let resource = match (bucket, &key) {
             _ if action.scope() == ActionScope::KmsKey => AccessedResource::KmsKey(arn),
@@ -93,6 +95,12 @@ impl Simulation {
             (None, _) => AccessedResource::Named(arn),
         };
         self.decide_on(action, resource)
+    }
+
+    /// Returns `bucket` as if it were moved, if the simulation has a value for `cairn:Compartment`.
+    fn in_given_compartment(&self, bucket: &BucketAccess) -> Option<BucketAccess> {
+        let (_, values) = self.context.iter().find(|(key, _)| key.fact() == Fact::Compartment)?;
+        Some(BucketAccess { compartment: values.last().cloned(), ..bucket.clone() })
     }
 
     /// Returns `None` unless a statement of the caller's policies or boundary has decided.

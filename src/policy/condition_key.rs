@@ -41,6 +41,8 @@ pub enum Fact {
     ResourceTag,
     /// The boundary that a call sets, or else the boundary of the user or role that the call is about.
     PermissionsBoundary,
+    /// The compartment of the bucket. The request's context gives it only for a bucket that does not exist yet.
+    Compartment,
     /// The address that the request came from.
     SourceIp,
     /// Whether the request came over TLS.
@@ -166,6 +168,7 @@ const KEYS: &[(&str, Fact)] = &[
     ("aws:vpcsourceip", Fact::AlwaysAbsent),
     ("aws:requesttag", Fact::RequestTag),
     ("aws:tagkeys", Fact::TagKeys),
+    ("cairn:compartment", Fact::Compartment),
     ("iam:resourcetag", Fact::ResourceTag),
     ("iam:permissionsboundary", Fact::PermissionsBoundary),
     ("iam:policyarn", Fact::Parameter("PolicyArn")),
@@ -301,6 +304,7 @@ impl Fact {
             | Self::TagKeys
             | Self::ResourceTag
             | Self::PermissionsBoundary
+            | Self::Compartment
             | Self::SecureTransport
             | Self::TlsVersion
             | Self::CurrentTime
@@ -333,7 +337,10 @@ impl Fact {
                 | Self::Claim(_)
         );
         !is_of_principal
-            && !matches!(self, Self::SecureTransport | Self::CurrentTime | Self::EpochTime | Self::AlwaysAbsent)
+            && !matches!(
+                self,
+                Self::SecureTransport | Self::CurrentTime | Self::EpochTime | Self::Compartment | Self::AlwaysAbsent
+            )
     }
 
     /// Returns whether the condition key must name one tag, as in `s3:ExistingObjectTag/team`.

@@ -149,6 +149,8 @@ impl RequestContext for CachedContext<'_> {
 #[derive(Clone, Copy)]
 pub(crate) struct Keys<'a> {
     pub(crate) principal: &'a Principal,
+    /// The compartment of the accessed bucket, if there is one.
+    pub(crate) compartment: Option<&'a str>,
     pub(crate) context: &'a dyn RequestContext,
 }
 
@@ -176,6 +178,7 @@ impl<'a> Keys<'a> {
             },
             Fact::PrincipalAccount => self.principal.account().map(|(_, number)| number.to_string()),
             Fact::PrincipalType => Some(self.principal.kind().to_owned()),
+            Fact::Compartment if self.compartment.is_some() => return Values::of(self.compartment),
             _ => return self.context.values(key),
         };
         Values::of(known)

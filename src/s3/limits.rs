@@ -40,6 +40,11 @@ pub const QUERY_PARAMETERS_MAX: usize = 64;
 /// Entity tags in one `If-Match` or `If-None-Match`. This limits the number of comparisons with the object's ETag.
 pub const CONDITION_ETAGS_MAX: usize = 64;
 
+/// Names in the path of a compartment (OCI's limit).
+pub const COMPARTMENT_DEPTH_MAX: usize = 6;
+/// Length of one name in the path of a compartment (OCI's limit).
+pub const COMPARTMENT_NAME_BYTES_MAX: usize = 100;
+
 /// Tags of an object (S3's limit).
 pub const OBJECT_TAGS_MAX: usize = 10;
 /// Tags of a bucket (S3's limit).

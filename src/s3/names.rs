@@ -265,6 +265,7 @@ pub(crate) const SUB_RESOURCES: &[&str] = &[
     "acl",
     "analytics",
     "attributes",
+    "compartment",
     "cors",
     "default-storage-class",
     "delete",

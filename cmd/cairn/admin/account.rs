@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 use cairn_admin::account::{
-    AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState, ShowAccount,
+    AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState,
+    SetDefaultCompartment, ShowAccount,
 };
 use cairn_model::admin::{AccountName, AccountReference, Email, EnabledState, NamespaceName};
 use cairn_text::output::{OutputFormat, fields, table};
@@ -10,6 +11,7 @@ use clap::{Arg, ArgMatches, Command};
 
 use super::arguments::{api_command, name_argument, required};
 use super::signed_client::SignedClient;
+use crate::compartment;
 
 const ACCOUNT_HELP: &str = "name, e-mail address, 12-digit id or canonical id";
 
@@ -35,6 +37,10 @@ pub(super) fn command() -> Command {
         .subcommand(about("show", "Shows an account"))
         .subcommand(about("disable", "Disables all keys of an account and of its users, within 5 seconds"))
         .subcommand(about("enable", "Lets the keys of an account and of its users work again"))
+        .subcommand(
+            about("set-compartment", "Chooses the compartment of an account's new buckets")
+                .arg(compartment::path_argument()),
+        )
         .subcommand(about("delete", "Deletes an account. It must have no users and no buckets"))
 }
 
@@ -51,6 +57,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "show" => output.print(&client.call(&ShowAccount { account: account_reference(matches)? })?, info),
         "disable" => set(client, output, matches, EnabledState::Disabled),
         "enable" => set(client, output, matches, EnabledState::Active),
+        "set-compartment" => {
+            let (account, compartment) = (account_reference(matches)?, required(matches, "path").to_owned());
+            output.print(&client.call(&SetDefaultCompartment { account, compartment })?, info)
+        }
         "delete" => {
             let account = account_reference(matches)?;
             let text = format!("account '{account}' is deleted\n");
@@ -96,6 +106,7 @@ fn info(account: &AccountInfo) -> String {
         ("name", &account.display_name),
         ("e-mail", &account.email),
         ("namespace", account.namespace.as_deref().unwrap_or("-")),
+        ("compartment", account.default_compartment.as_deref().unwrap_or("/")),
         ("account id", &account.account_id),
         ("canonical id", &account.canonical_id),
         ("state", account.state.word()),

@@ -8,12 +8,15 @@ use super::identity::check_account;
 use super::job::{forget_bucket, index_rules};
 use super::quota::check_new_bucket;
 use crate::command::{BucketScope, CreateBucket, FinishDeleteBucket, SetBucketDocument, SetBucketState};
+use crate::format::COMPARTMENT_FORMAT;
 use crate::keys::{
-    bucket_document_key, bucket_key, bucket_name_key, deleted_bucket_key, owned_bucket_key, prefix_range,
+    account_key, bucket_document_key, bucket_key, bucket_name_key, deleted_bucket_key, owned_bucket_key, prefix_range,
 };
 use crate::limits::DOCUMENT_BYTES_MAX;
 use crate::reply::{BucketChanged, Refusal};
-use crate::rows::{BucketDocumentRow, BucketNameRow, BucketRow, BucketState, DeletedBucketRow};
+use crate::rows::{
+    AccountRow, BucketDocumentRow, BucketNameRow, BucketRow, BucketSettings, BucketState, DeletedBucketRow,
+};
 use crate::state::CatalogRead;
 
 /// Creates a bucket. The shards that hold object keys learn of the bucket only later, from a `RecordConfiguration`
@@ -45,7 +48,7 @@ pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateB
         created: draft.now,
         state: BucketState::Active,
         config_version: version,
-        settings: command.settings.clone(),
+        settings: first_settings(draft, command)?,
         ..BucketRow::default()
     };
     let name = BucketNameRow { bucket: command.bucket };
@@ -58,6 +61,17 @@ pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateB
     }
     index_rules(draft, command.bucket, documents.iter().map(|(name, _)| (name.as_str(), true)))?;
     Ok(changed(draft, command.bucket, version))
+}
+
+/// Adds the owner's default compartment. The shard does this, so that buckets made by a migration or for replication
+/// get the default too.
+fn first_settings<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket) -> Result<BucketSettings, Halt> {
+    let mut settings = command.settings.clone();
+    if draft.has_reached(COMPARTMENT_FORMAT)? {
+        let owner = draft.get::<AccountRow>(&account_key(&command.owner))?;
+        settings.compartment = owner.and_then(|owner| owner.default_compartment);
+    }
+    Ok(settings)
 }
 
 /// Returns the refusal to send when the bucket name is already taken.

@@ -54,6 +54,8 @@ record! {
         7 => pub quota_objects: Option<u64>,
         /// The bounds that were set in this region. Each overrides its field above, which another region can replace.
         8 => pub local_quota: Option<Box<Quota>>,
+        /// The path of the bucket's compartment; absent means `/`.
+        12 => pub compartment: Option<String>,
     }
 }
 

@@ -35,6 +35,8 @@ record! {
         8 => pub state: AccountState,
         /// Bounds the data in all buckets that the account owns.
         135 => pub quota: Option<Box<Quota>>,
+        /// The compartment of the account's new buckets; absent means `/`.
+        136 => pub default_compartment: Option<String>,
     }
 }
 

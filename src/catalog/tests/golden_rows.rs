@@ -805,7 +805,11 @@ fn quotas(golden: &mut Golden, bucket: BucketId) {
     golden.row("bucket with a quota of objects", bucket_key(bucket), row.clone());
     let local_quota = Some(Box::new(Quota { bytes: Some(7), ..Quota::default() }));
     let settings = BucketSettings { local_quota, ..BucketSettings::default() };
-    golden.row("bucket with a local quota", bucket_key(bucket), BucketRow { settings, ..row });
+    golden.row("bucket with a local quota", bucket_key(bucket), BucketRow { settings, ..row.clone() });
+    let settings = BucketSettings { compartment: Some("/a/b".into()), ..BucketSettings::default() };
+    golden.row("bucket in a compartment", bucket_key(bucket), BucketRow { settings, ..row });
+    let account = AccountRow { default_compartment: Some("/a/b".into()), ..AccountRow::default() };
+    golden.row("account with a default compartment", account_key(&canonical("a")), account);
 }
 
 fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: UploadId) {

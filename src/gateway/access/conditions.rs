@@ -37,6 +37,8 @@ pub(super) struct ConditionValues<'a> {
     pub(super) region: &'a str,
     /// The namespace of the bucket that the decision is about.
     pub(super) namespace: &'a str,
+    /// The compartment of the bucket that the request creates.
+    pub(super) new_compartment: Option<&'a str>,
     pub(super) version: Option<VersionId>,
     /// Becomes true when a policy condition tests `version`.
     pub(super) was_version_tested: Cell<bool>,
@@ -227,6 +229,7 @@ impl ConditionValues<'_> {
             }
             Fact::RequestObjectTag => Values::of_tag(self.new_tags(), key),
             Fact::RequestObjectTagKeys => tag_keys(self.new_tags()),
+            Fact::Compartment => Values::of(self.new_compartment),
             Fact::SourceIp => Values::One(Value::Address(request.client.address)),
             Fact::SecureTransport => Values::One(Value::Bool(request.client.uses_tls())),
             Fact::TlsVersion => Values::of(request.client.tls_version().map(|version| version.as_str())),

@@ -249,6 +249,7 @@ fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a 
         caller_account: exchange.caller.principal().account().map(|(_, number)| number),
         region: exchange.gateway.settings().region(),
         namespace,
+        new_compartment: None,
         version: None,
         was_version_tested: Cell::new(false),
         lacks_upload: Cell::new(false),
@@ -278,7 +279,11 @@ pub(super) fn require_on_resource(
     action: Action,
     resource: AccessedResource<'_>,
 ) -> Result<(), S3Error> {
-    require_allowed(ask(exchange, resource, &values_of_request(exchange, action, exchange.namespace.as_str())))
+    let mut values = values_of_request(exchange, action, exchange.namespace.as_str());
+    if matches!(resource, AccessedResource::NewBucket(_)) {
+        values.new_compartment = exchange.caller.identity().map(|identity| identity.default_compartment());
+    }
+    require_allowed(ask(exchange, resource, &values))
 }
 
 /// Checks that no policy of the caller denies `action` on a KMS key. The policies of a caller stay the same during a

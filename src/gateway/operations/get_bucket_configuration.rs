@@ -10,7 +10,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    actions, default_class, inventory, lifecycle, logging, notification, ownership, policy, replication, stored_only,
+    actions, compartment, default_class, inventory, lifecycle, logging, notification, ownership, policy, replication,
+    stored_only,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -48,6 +49,7 @@ fn response(exchange: &Exchange, bucket: &Bucket, get: &GetBucketConfiguration) 
         BucketConfiguration::Analytics | BucketConfiguration::IntelligentTiering | BucketConfiguration::Metrics => {
             stored_only::response(bucket, get)?
         }
+        BucketConfiguration::Compartment => Some(compartment::response(bucket)),
         BucketConfiguration::DefaultStorageClass => Some(default_class::response(bucket)),
         BucketConfiguration::Inventory => inventory::response(bucket, get)?,
         BucketConfiguration::Lifecycle => lifecycle::response(bucket)?,

@@ -10,8 +10,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    Change, actions, default_class, inventory, lifecycle, logging, notification, ownership, policy, replication,
-    stored_only,
+    Change, actions, compartment, default_class, inventory, lifecycle, logging, notification, ownership, policy,
+    replication, stored_only,
 };
 use crate::steps::format::require_format;
 
@@ -70,6 +70,7 @@ async fn change_of(
         BucketConfiguration::Analytics | BucketConfiguration::IntelligentTiering | BucketConfiguration::Metrics => {
             stored_only::change(bucket.configuration(), put, document)?
         }
+        BucketConfiguration::Compartment => compartment::change(exchange, bucket.configuration(), document).await?,
         BucketConfiguration::DefaultStorageClass => {
             default_class::change(exchange, bucket.configuration(), document).await?
         }

@@ -39,6 +39,7 @@ impl Compiled {
         let mut compiled =
             Self { access: BucketAccess::private(names, row.owner.clone()), payer: Payer::BucketOwner, fault: None };
         compiled.access.ownership = row.settings.ownership;
+        compiled.access.compartment.clone_from(&row.settings.compartment);
         compiled.fault = compiled.read(row, documents).err();
         if let Some(fault) = &compiled.fault {
             tracing::error!(

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::query::{AccessKeyFound, GrantedPolicy, Grants, HoldersFound};
 use cairn_catalog::rows::{AccessKeyState, AccountRow, AccountState, AdminMark, HolderRow};
-use cairn_policy::{Ceiling, CeilingKind, IdentityPolicy, Issuer, PolicyError, Principal, SessionCaller};
+use cairn_policy::{BucketAccess, Ceiling, CeilingKind, IdentityPolicy, Issuer, PolicyError, Principal, SessionCaller};
 use cairn_s3::address::{Namespace, NamespaceError};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -40,6 +40,7 @@ pub struct Identity {
     role_mark: Option<AdminMark>,
     account_name: String,
     namespace: Namespace,
+    default_compartment: Option<String>,
     /// The stored key, or the key that asked for the token.
     key: Option<Arc<StoredKey>>,
     pub(super) session: Option<Arc<Session>>,
@@ -118,6 +119,7 @@ impl Identity {
             role_mark: None,
             account_name: account.name.clone(),
             namespace: Namespace::parse(&account.namespace)?,
+            default_compartment: account.default_compartment.clone(),
             key: None,
             session: None,
         })
@@ -189,6 +191,11 @@ impl Identity {
     #[inline]
     pub fn namespace(&self) -> &Namespace {
         &self.namespace
+    }
+
+    /// Returns the compartment of the account's new buckets.
+    pub fn default_compartment(&self) -> &str {
+        self.default_compartment.as_deref().unwrap_or(BucketAccess::ROOT_COMPARTMENT)
     }
 
     /// Returns whether the credentials are a stored key of a user or account, or a sign-in to the console with such a

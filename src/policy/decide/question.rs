@@ -80,6 +80,8 @@ pub struct BucketAccess {
     /// The namespace in which the name is unique. Empty for the namespace that all accounts share.
     pub namespace: String,
     pub name: BucketName,
+    /// `None` means the root compartment.
+    pub compartment: Option<String>,
     pub owner: CanonicalId,
     pub policy: Option<Arc<BucketPolicy>>,
     /// The bucket's ACL. `None` means that the bucket is private to its owner.
@@ -110,17 +112,25 @@ pub enum ObjectState<'a> {
 }
 
 impl BucketAccess {
+    pub const ROOT_COMPARTMENT: &'static str = "/";
+
     /// Returns the access settings of a new bucket, which is private to its owner.
     pub fn private(bucket: BucketRef<'_>, owner: CanonicalId) -> Self {
         Self {
             namespace: bucket.namespace.to_owned(),
             name: bucket.name.clone(),
+            compartment: None,
             owner,
             policy: None,
             acl: None,
             ownership: ObjectOwnership::default(),
             public_access_block: PublicAccessBlock::default(),
         }
+    }
+
+    /// Returns the path of the bucket's compartment.
+    pub fn compartment(&self) -> &str {
+        self.compartment.as_deref().unwrap_or(Self::ROOT_COMPARTMENT)
     }
 
     pub fn names(&self) -> BucketRef<'_> {

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use super::{
-    AccessedResource, Allowed, CeilingKind, Decision, Denied, Governor, ObjectState, Question, is_about_policy,
+    AccessedResource, Allowed, BucketAccess, CeilingKind, Decision, Denied, Governor, ObjectState, Question,
+    is_about_policy,
 };
 use crate::Principal;
 use crate::acl::GrantScope;
@@ -286,7 +287,11 @@ impl<'a> Evaluation<'a> {
             principal: self.question.principal,
             action: self.question.action,
             arns,
-            keys: Keys { principal: self.question.principal, context: &self.context },
+            keys: Keys {
+                principal: self.question.principal,
+                compartment: self.question.resource.bucket().map(BucketAccess::compartment),
+                context: &self.context,
+            },
             is_object_read: self.question.resource.state() != Some(ObjectState::Unread),
         }
     }

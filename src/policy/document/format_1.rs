@@ -58,7 +58,9 @@ fn new_bucket_action(statement: &Json) -> Option<&str> {
 }
 
 fn is_new_key(name: &str) -> bool {
-    let is_new = |key: ConditionKey| key.fact().is_of_identity_call() || matches!(key.fact(), Fact::Claim(_));
+    let is_new = |key: ConditionKey| {
+        key.fact().is_of_identity_call() || matches!(key.fact(), Fact::Claim(_) | Fact::Compartment)
+    };
     ConditionKey::parse(name).is_some_and(is_new) || KEYS_OF_FORMAT_2.iter().any(|key| key.eq_ignore_ascii_case(name))
 }
 
@@ -84,6 +86,7 @@ mod tests {
             (r#""Condition":{"DateLessThan":{"aws:CurrentTime":"2030-01-01T00:00Z"}}"#, None),
             (r#""Condition":{"StringEquals":{"aws:Referer":["2030-01-01 00:00Z","s3:if-match"]}}"#, None),
             (r#""Principal":{"AWS":["*","arn:aws:sts::1:ldap-user/a"]}"#, Some("arn:aws:sts::1:ldap-user/a")),
+            (r#""Condition":{"StringLike":{"cairn:Compartment":"/a/*"}}"#, Some("cairn:Compartment")),
             (r#""Resource":"arn:aws:s3:::b/${aws:username}""#, None),
         ] {
             let document = format!(r#"{{"Statement":[{{{element}}}]}}"#);

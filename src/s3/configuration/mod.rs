@@ -12,6 +12,7 @@
 //! ([`crate::encryption`]).
 
 mod by_id;
+mod compartment;
 mod default_class;
 mod ownership_controls;
 mod policy_text;
@@ -21,6 +22,7 @@ mod stored_only;
 mod versioning;
 
 pub use by_id::ConfigurationsById;
+pub use compartment::Compartment;
 pub use default_class::DefaultClass;
 pub use ownership_controls::OwnershipControls;
 pub(crate) use ownership_controls::parse_ownership_header;

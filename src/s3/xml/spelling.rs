@@ -30,6 +30,7 @@ const ELEMENTS: &[&str] = &[
     "CloudFunction",
     "CloudFunctionConfiguration",
     "Comments",
+    "Compartment",
     "CompressionType",
     "Date",
     "Days",

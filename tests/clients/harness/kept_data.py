@@ -114,8 +114,9 @@ def protect_by_default(store):
 
 
 def set_quotas(store):
-    """Stores a bucket that has filled its quota, and a quota for the account that owns all buckets."""
+    """Stores a bucket that has filled its quota, and a quota and a compartment for the account of all buckets."""
     s3 = store.s3()
+    store.admin.command("account", "set-compartment", "root", "/kept")
     s3.create_bucket(Bucket="bounded")
     store.admin.command("quota", "set", "--account", "root", "--bytes", "1TiB", "--buckets", "1000")
     store.admin.command("quota", "set", "--bucket", "bounded", "--bytes", "1MiB", "--objects", "1")

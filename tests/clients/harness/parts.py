@@ -80,6 +80,7 @@ NEED_PROMETHEUS = {
     "test_monitoring.py::test_every_query_finds_data_and_a_lost_majority_raises_alerts",
 }
 ABOUT_REGIONS = {
+    "test_compartments.py::test_compartments_follow_a_carried_account",
     "test_failover.py",
     "test_identity_regions.py",
     "test_lifecycle_replication.py",

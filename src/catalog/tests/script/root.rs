@@ -130,6 +130,7 @@ pub(crate) fn of_identities(words: &Words<'_>) -> CommandBody {
                 namespace: words.text("namespace").unwrap_or("").into(),
                 state: if words.has("disabled") { AccountState::Disabled } else { AccountState::Active },
                 quota: words.number("buckets").map(|most| Box::new(Quota { buckets: Some(most), ..Quota::default() })),
+                default_compartment: words.text("compartment").map(str::to_owned),
                 ..AccountRow::default()
             },
             ..PutAccount::default()

@@ -70,6 +70,7 @@ fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'stati
         region: "eu-1",
         namespace: "",
         version: Some(VersionId::Null),
+        new_compartment: None,
         was_version_tested: false.into(),
         lacks_upload: false.into(),
         were_tags_tested: false.into(),

@@ -10,6 +10,7 @@ pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
         BucketConfiguration::Abac => Action::GetBucketAbac,
         BucketConfiguration::Accelerate => Action::GetAccelerateConfiguration,
         BucketConfiguration::Analytics => Action::GetAnalyticsConfiguration,
+        BucketConfiguration::Compartment => Action::GetBucketLocation,
         BucketConfiguration::Cors => Action::GetBucketCORS,
         BucketConfiguration::Encryption => Action::GetEncryptionConfiguration,
         BucketConfiguration::IntelligentTiering => Action::GetIntelligentTieringConfiguration,
@@ -40,6 +41,8 @@ pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
         BucketConfiguration::Abac => Action::PutBucketAbac,
         BucketConfiguration::Accelerate => Action::PutAccelerateConfiguration,
         BucketConfiguration::Analytics => Action::PutAnalyticsConfiguration,
+        // No policy takes this action from the owner, so a move can always be undone.
+        BucketConfiguration::Compartment => Action::PutBucketPolicy,
         BucketConfiguration::Cors => Action::PutBucketCORS,
         BucketConfiguration::Encryption => Action::PutEncryptionConfiguration,
         BucketConfiguration::IntelligentTiering => Action::PutIntelligentTieringConfiguration,

@@ -5,6 +5,7 @@
 
 pub(crate) mod actions;
 pub(crate) mod by_id;
+pub(crate) mod compartment;
 pub(crate) mod default_class;
 pub(crate) mod inventory;
 pub(crate) mod lifecycle;

@@ -92,6 +92,11 @@ bucket_configurations! {
         delete: "DeleteBucketAnalyticsConfiguration",
         unset: WhenUnset::EmptyList("ListBucketAnalyticsConfigurationResult"),
     }
+    Compartment "compartment" {
+        get: "GetBucketCompartment",
+        put: "PutBucketCompartment",
+        unset: WhenUnset::EmptyDocument("CompartmentConfiguration"),
+    }
     Cors "cors" {
         get: "GetBucketCors",
         put: "PutBucketCors",
