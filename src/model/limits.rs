@@ -102,6 +102,11 @@ pub const TOKEN_BYTES_MAX: usize = 4_000;
 /// Maximum number of opened tokens in the cache; each takes about 2 KiB. Opening one again asks nobody.
 pub const SESSIONS_KEPT_MAX: usize = 1_024;
 
+/// Size of the RSA key that signs upload callbacks.
+pub const CALLBACK_KEY_BITS: usize = 2_048;
+/// Threads of one gateway that sign callbacks at once. A signature takes a few milliseconds.
+pub const CALLBACK_KEY_THREADS_MAX: usize = 2;
+
 /// Longest call to the LDAP directory, with the wait for a place.
 pub const LDAP_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Maximum number of sign-ins that one gateway has in flight at the directory. As many other calls can run.

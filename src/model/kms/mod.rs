@@ -13,6 +13,7 @@
 //! The encryption of bodies with data keys (`cairn-objects`), the choice of a key for a request (`crate::encryption`).
 
 mod built_in;
+mod callback_key;
 mod catalog;
 mod key_name;
 mod root_documents;
@@ -21,6 +22,7 @@ mod settings;
 mod transit;
 
 pub(crate) use built_in::BuiltInKeys;
+pub use callback_key::{CallbackKey, CallbackKeyError};
 pub(crate) use catalog::KeyDeletionJob;
 pub use catalog::{FoundKey, KeyCatalog, KeyPage, ROOT_ACCOUNT};
 pub use key_name::{KeyId, KeyName};
