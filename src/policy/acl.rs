@@ -120,7 +120,7 @@ pub(crate) enum GrantScope {
 impl GrantScope {
     /// Returns the permission that allows `action`, or `None` if only a policy can allow it. For example, only a policy
     /// can allow the Object Lock actions.
-    fn permission_for(self, action: Action) -> Option<Permission> {
+    pub(crate) fn permission_for(self, action: Action) -> Option<Permission> {
         match (self, action) {
             (Self::OnBucket, Action::ListBucket | Action::ListBucketVersions | Action::ListBucketMultipartUploads) => {
                 Some(Permission::Read)
@@ -169,6 +169,8 @@ impl Acl {
                 _ if matches!(principal, Principal::Service(_)) => None,
                 Grantee::Account(named) => (Some(named) == account).then_some(PrincipalMatch::Account),
                 Grantee::Group(group) if group.is_public() && public == PublicAcls::Ignored => None,
+                // `oss_acl` has the rules of this group.
+                Grantee::Group(Group::OssUsers) => None,
                 Grantee::Group(Group::AllUsers) => Some(PrincipalMatch::Directly),
                 Grantee::Group(Group::AuthenticatedUsers) => account.map(|_| PrincipalMatch::Directly),
             }

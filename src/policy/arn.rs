@@ -26,8 +26,10 @@ pub(crate) struct ResourceArns {
 /// The ARNs by which a policy can refer to one resource.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AcceptedArns<'a> {
-    short: Option<&'a str>,
+    pub(crate) short: &'a str,
     full: Option<&'a str>,
+    /// Whether the resource and the policy belong to different accounts.
+    pub(crate) is_foreign: bool,
     /// Whether the ARNs end with `bucket/`, and stand for all keys of the bucket.
     pub(crate) is_prefix: bool,
 }
@@ -56,23 +58,21 @@ impl ResourceArns {
     /// Returns the ARNs that name the resource in the bucket's policy, and in policies of the bucket's account. In
     /// these policies, both the short and the full form refer to this bucket.
     pub(crate) fn for_own_account(&self) -> AcceptedArns<'_> {
-        AcceptedArns { short: Some(&self.short), full: self.full.as_deref(), is_prefix: self.is_prefix }
+        AcceptedArns { short: &self.short, full: self.full.as_deref(), is_foreign: false, is_prefix: self.is_prefix }
     }
 
     /// Returns the ARNs that name the resource in policies of other accounts. In these policies, the short form means a
     /// bucket in the shared namespace. So a bucket in another namespace must be named in the full form.
     pub(crate) fn for_other_accounts(&self) -> AcceptedArns<'_> {
-        match &self.full {
-            None => self.for_own_account(),
-            Some(full) => AcceptedArns { short: None, full: Some(full), is_prefix: self.is_prefix },
-        }
+        AcceptedArns { is_foreign: true, ..self.for_own_account() }
     }
 }
 
 impl AcceptedArns<'_> {
     /// Returns whether `is_named` holds for any of the ARNs.
     pub(crate) fn any(self, is_named: impl Fn(&str) -> bool) -> bool {
-        self.short.is_some_and(&is_named) || self.full.is_some_and(is_named)
+        let accepts_short = !self.is_foreign || self.full.is_none();
+        accepts_short && is_named(self.short) || self.full.is_some_and(is_named)
     }
 }
 

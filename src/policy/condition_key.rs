@@ -71,6 +71,14 @@ pub enum Fact {
     ContentSha256,
     /// The source object of a copy.
     CopySource,
+    /// The id of the access key that has signed the request.
+    AccessKeyId,
+    /// A tag of the bucket.
+    BucketTag,
+    /// The ACL that the request gives to a bucket, in the words of OSS.
+    OssBucketAcl,
+    /// The ACL that the request gives to an object, in the words of OSS.
+    OssObjectAcl,
     /// A tag that the object has before the request.
     ExistingObjectTag,
     /// A tag that the request gives to the object.
@@ -174,6 +182,10 @@ const KEYS: &[(&str, Fact)] = &[
     ("iam:policyarn", Fact::Parameter("PolicyArn")),
     ("sts:externalid", Fact::Parameter("ExternalId")),
     ("sts:rolesessionname", Fact::Parameter("RoleSessionName")),
+    ("acs:accessid", Fact::AccessKeyId),
+    ("oss:buckettag", Fact::BucketTag),
+    ("oss:x-oss-acl", Fact::OssBucketAcl),
+    ("oss:x-oss-object-acl", Fact::OssObjectAcl),
     ("s3:prefix", Fact::Prefix),
     ("s3:delimiter", Fact::Delimiter),
     ("s3:max-keys", Fact::MaxKeys),
@@ -285,6 +297,7 @@ impl Fact {
             Self::RequestObjectTag | Self::RequestObjectTagKeys => Some(KeyGroup::Tags),
             Self::LockMode | Self::LockRetainUntil | Self::LockRemainingDays => Some(KeyGroup::Retention),
             Self::LegalHold => Some(KeyGroup::LegalHold),
+            Self::OssBucketAcl | Self::OssObjectAcl => Some(KeyGroup::Acl),
             Self::KmsKey => Some(KeyGroup::Encryption),
             Self::IfNoneMatch => Some(KeyGroup::IfNoneMatch),
             Self::CreatesObject => Some(KeyGroup::Creation),
@@ -313,6 +326,8 @@ impl Fact {
             | Self::VersionId
             | Self::SignatureVersion
             | Self::AuthType
+            | Self::AccessKeyId
+            | Self::BucketTag
             | Self::SignatureAge
             | Self::ContentSha256
             | Self::ExistingObjectTag
@@ -339,7 +354,12 @@ impl Fact {
         !is_of_principal
             && !matches!(
                 self,
-                Self::SecureTransport | Self::CurrentTime | Self::EpochTime | Self::Compartment | Self::AlwaysAbsent
+                Self::SecureTransport
+                    | Self::CurrentTime
+                    | Self::EpochTime
+                    | Self::Compartment
+                    | Self::BucketTag
+                    | Self::AlwaysAbsent
             )
     }
 
@@ -348,6 +368,7 @@ impl Fact {
         matches!(
             self,
             Self::PrincipalTag
+                | Self::BucketTag
                 | Self::ExistingObjectTag
                 | Self::RequestObjectTag
                 | Self::RequestTag

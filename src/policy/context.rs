@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use cairn_types::UnixMillis;
 
 use crate::condition_key::{ConditionKey, Fact};
-use crate::{LOGGING_SERVICE, Principal, ServiceCaller};
+use crate::{BucketAccess, LOGGING_SERVICE, Principal, ServiceCaller};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Value<'a> {
@@ -124,12 +124,13 @@ impl RequestContext for NoContext {
 /// places, and finding its value may mean reading all headers.
 pub(crate) struct CachedContext<'a> {
     context: &'a dyn RequestContext,
+    bucket: Option<&'a BucketAccess>,
     cached: RefCell<BTreeMap<ConditionKey, Values<'a>>>,
 }
 
 impl<'a> CachedContext<'a> {
-    pub(crate) fn new(context: &'a dyn RequestContext) -> Self {
-        Self { context, cached: RefCell::default() }
+    pub(crate) fn new(context: &'a dyn RequestContext, bucket: Option<&'a BucketAccess>) -> Self {
+        Self { context, bucket, cached: RefCell::default() }
     }
 }
 
@@ -138,7 +139,10 @@ impl RequestContext for CachedContext<'_> {
         if let Some(values) = self.cached.borrow().get(key) {
             return values.clone();
         }
-        let values = self.context.values(key);
+        let values = match (key.fact(), self.bucket) {
+            (Fact::BucketTag, Some(bucket)) => Values::of_tag(&bucket.tags, key),
+            _ => self.context.values(key),
+        };
         self.cached.borrow_mut().insert(key.clone(), values.clone());
         values
     }

@@ -21,6 +21,7 @@ mod context;
 mod decide;
 mod document;
 pub mod limits;
+mod oss_acl;
 mod ownership;
 mod pattern;
 mod principal;

@@ -2,7 +2,7 @@
 //! object.
 
 use cairn_types::CanonicalId;
-use cairn_types::s3::{CannedAcl, Grantee, ObjectOwnership, Permission};
+use cairn_types::s3::{CannedAcl, Grantee, ObjectOwnership, OssAcl, Permission};
 
 use crate::acl::Acl;
 
@@ -12,6 +12,7 @@ pub enum NewAcl<'a> {
     Nothing,
     Canned(CannedAcl),
     Grants(&'a Acl),
+    Oss(OssAcl),
 }
 
 impl NewAcl<'_> {
@@ -22,6 +23,7 @@ impl NewAcl<'_> {
             Self::Nothing => true,
             _ if ownership.has_acls() => true,
             Self::Canned(canned) => canned == CannedAcl::BucketOwnerFullControl,
+            Self::Oss(named) => !named.is_public(),
             Self::Grants(acl) => {
                 !acl.grants.is_empty() && !acl.grants_others(bucket_owner) && {
                     let owner = Grantee::Account(bucket_owner.clone());

@@ -45,6 +45,7 @@ pub(crate) fn is_public(policy: &Policy) -> bool {
 /// Condition keys that can limit a statement to certain callers, for example by their account or network. A statement
 /// that requires fixed values for one of them is not public.
 const CALLER_KEYS: &[&str] = &[
+    "acs:accessid",
     "aws:principalaccount",
     "aws:principalarn",
     "aws:principalorgid",

@@ -59,6 +59,9 @@ pub(super) fn complete_upload<S: CatalogRead>(
         config_version: scope.config_version,
         ..VersionRow::default()
     };
+    if command.acl.is_some() && draft.has_reached(GUARDS_FORMAT)? {
+        version.meta.acl.clone_from(&command.acl);
+    }
     replace_lock(&mut version, command.lock.as_ref().filter(|_| has_guards));
     let numbers = command.parts.iter().map(|part| u64::from(part.number)).collect();
     end_upload(draft, &mut share, scope, command.upload, &upload, numbers)?;

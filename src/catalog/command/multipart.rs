@@ -76,6 +76,8 @@ record! {
         /// Set if `upload` is an encrypted copy of the client's upload, which this field names. The command ends both
         /// uploads, and the version counts as made by the client's upload. Ignored before format 2.
         32 => pub original: Option<UploadId>,
+        /// Replaces the upload's ACL. Ignored before format 2.
+        33 => pub acl: Option<Bytes>,
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! A value is computed only when a policy asks for it, because most requests never evaluate a condition.
 
+mod oss_acl;
+
 use std::cell::{Cell, OnceCell};
 
 use cairn_catalog::rows::ObjectMeta;
@@ -27,6 +29,8 @@ pub(super) struct ConditionValues<'a> {
     pub(super) action: Action,
     pub(super) request: &'a RequestFacts,
     pub(super) user_tags: &'a [(String, String)],
+    /// The id of the caller's access key.
+    pub(super) access_key: Option<&'a str>,
     /// The caller's session token, if the credentials are temporary.
     pub(super) token: Option<&'a Token>,
     /// The caller's namespace. It applies to a copy source without a namespace.
@@ -37,6 +41,8 @@ pub(super) struct ConditionValues<'a> {
     pub(super) region: &'a str,
     /// The namespace of the bucket that the decision is about.
     pub(super) namespace: &'a str,
+    /// Whether that bucket has versioning, enabled or suspended.
+    pub(super) has_versions: bool,
     /// The compartment of the bucket that the request creates.
     pub(super) new_compartment: Option<&'a str>,
     pub(super) version: Option<VersionId>,
@@ -111,9 +117,9 @@ impl RequestFacts {
         }
         match &self.overrides.form {
             Some(headers) if name.starts_with("x-amz-") => {
-                RequestHead { headers, query: None, ..self.head() }.header(name)
+                RequestHead { headers, query: None, ..self.head() }.condition_header(name)
             }
-            Some(_) | None => self.head().header(name),
+            Some(_) | None => self.head().condition_header(name),
         }
     }
 
@@ -168,8 +174,8 @@ impl ConditionValues<'_> {
             KeyGroup::Prefix if self.prefix.is_some() => Values::of(self.prefix),
             _ if !row.actions.contains(&self.action) => Values::Absent,
             KeyGroup::Creation => Values::of(row.creates_object.map(Value::Bool)),
-            _ if row.of_upload.contains(&group) => self.upload_values(key),
             _ if row.of_request.contains(&group) => self.request_values(key),
+            _ if row.of_upload.contains(&group) => self.upload_values(key),
             _ => Values::Absent,
         }
     }
@@ -192,6 +198,9 @@ impl ConditionValues<'_> {
             Fact::RequestObjectTag => Values::of_tag(&upload.tags, key),
             Fact::RequestObjectTagKeys => tag_keys(&upload.tags),
             Fact::KmsKey => header(KMS_KEY_HEADER),
+            Fact::OssObjectAcl => {
+                self.oss_acl(key.fact(), |name| Some(header(name).as_slice().first()?.text().into_owned()))
+            }
             Fact::OperationHeader(_, name) => header(name),
             _ => Values::Absent,
         }
@@ -260,6 +269,11 @@ impl ConditionValues<'_> {
             Fact::LockRemainingDays => remaining_days(request.retain_until(), request.now),
             Fact::LegalHold => Values::of(request.legal_hold()),
             Fact::KmsKey => Values::of(self.kms_key()),
+            Fact::OssBucketAcl | Fact::OssObjectAcl => self.oss_acl(key.fact(), |name| request.header(name)),
+            Fact::AccessKeyId => Values::of(self.access_key),
+            // `cairn-policy` gets this value from the bucket.
+            Fact::BucketTag => Values::Absent,
+            Fact::IfNoneMatch if !self.has_versions && request.head().forbids_overwrite() => Values::One("*".into()),
             // Unlike AWS, Cairn also accepts an ETag in this header. Such a write can replace an object, so it must not
             // satisfy a policy that demands the header.
             Fact::IfNoneMatch => Values::of(request.header("if-none-match").filter(|text| text == "*")),

@@ -37,4 +37,4 @@ pub(crate) use operation_keys::{NO_KEYS, condition_keys_of};
 pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, require_on_new_bucket};
 pub(crate) use other_region::require_configurable;
 pub(crate) use right::{READ, READ_TAGS, Right, ServedIn, VersionActions};
-pub(crate) use ruling::{CommonValues, require_key_use};
+pub(crate) use ruling::{CommonValues, is_private_replica, require_key_use};

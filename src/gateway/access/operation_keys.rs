@@ -8,6 +8,7 @@
 //! differences.
 
 use cairn_policy::{Action, KeyGroup};
+use cairn_s3::acl::RequestedAcl;
 use cairn_s3::operation::Operation;
 
 use crate::request::OperationKeys;
@@ -71,6 +72,10 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         }
         Operation::UploadPart(_) => with_upload(prepares_object(&[])),
         Operation::UploadPartCopy(_) => with_upload(prepares_object(&[CopySource])),
+        // The ACL of the request replaces that of the upload.
+        Operation::CompleteMultipartUpload(complete) if complete.acl != RequestedAcl::Unspecified => {
+            with_upload(creates_object(&[Acl, IfMatch, IfNoneMatch]))
+        }
         Operation::CompleteMultipartUpload(_) => with_upload(creates_object(&[IfMatch, IfNoneMatch])),
 
         Operation::GetObject(_)

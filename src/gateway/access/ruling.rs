@@ -1,19 +1,20 @@
 //! Asks the policy engine for one decision and turns a denial into an S3 error.
 
 use std::cell::{Cell, OnceCell};
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use cairn_catalog::command::{AclChange, CheckedObject, TagsChange};
-use cairn_catalog::rows::VersionRow;
+use cairn_catalog::rows::{VersionRow, VersioningMode};
 use cairn_model::buckets::Bucket;
 use cairn_model::kms::KeyId;
 use cairn_policy::{
-    AccessedResource, Acl, Action, Allowed, ConditionKey, Decision, Denied, ObjectState, Principal, RequestContext,
-    Values,
+    AccessedResource, Acl, Action, Allowed, BucketAccess, ConditionKey, Decision, Denied, ObjectState, Principal,
+    RequestContext, Values,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
-use cairn_types::s3::{Grant, Group, Permission};
+use cairn_types::s3::{Grant, Grantee, Group, Permission};
 use cairn_types::{CanonicalId, VersionOrder};
 
 use super::conditions::ConditionValues;
@@ -42,7 +43,16 @@ pub(super) struct ObjectAccess {
     acl: Option<Acl>,
     /// `acl` as the version's row has it.
     stored_acl: Option<Bytes>,
+    is_private_replica: bool,
     tags: Vec<(String, String)>,
+}
+
+/// Returns whether `version` had a private ACL, and lost that ACL because replication gave it another owner. Such a
+/// replica must not inherit a public ACL from its bucket.
+pub(crate) fn is_private_replica(version: &VersionRow) -> bool {
+    let original = version.replica.as_ref().and_then(|replica| replica.owner.as_ref()?.acl.clone());
+    let is_open = |acl: Acl| acl.grants(&Grantee::Group(Group::AllUsers), Permission::Read);
+    original.is_some_and(|acl| !Acl::decode(acl).is_ok_and(is_open))
 }
 
 impl TargetState {
@@ -57,6 +67,7 @@ impl TargetState {
             owner: meta.owner.clone(),
             acl,
             stored_acl: meta.acl.clone(),
+            is_private_replica: is_private_replica(version),
             tags: meta.tags.clone(),
         };
         match meta.acl.clone().map(Acl::decode).transpose() {
@@ -85,6 +96,7 @@ impl TargetState {
             owner: owner.clone(),
             acl,
             stored_acl: None,
+            is_private_replica: false,
             tags: Vec::new(),
         })
     }
@@ -104,12 +116,20 @@ impl TargetState {
         }
     }
 
-    fn for_policy(&self) -> ObjectState<'_> {
+    /// Returns whether this is an object whose own ACL is OSS's `public-read-write`.
+    pub(super) fn is_open_for_writing(&self) -> bool {
+        matches!(self, Self::Object(ObjectAccess { acl: Some(acl), .. }) if acl.opens_objects(Permission::Write))
+    }
+
+    fn for_policy(&self, bucket: &BucketAccess) -> ObjectState<'_> {
+        static NO_GRANTS: LazyLock<Acl> = LazyLock::new(Acl::default);
         match self {
             Self::Unread => ObjectState::Unread,
             Self::Absent => ObjectState::Absent,
             Self::Object(object) | Self::Damaged(object) => {
-                ObjectState::Present { owner: &object.owner, acl: object.acl.as_ref() }
+                let is_closed = object.is_private_replica && bucket.inherited_acl().is_public();
+                let acl = object.acl.as_ref().or_else(|| is_closed.then(|| &*NO_GRANTS));
+                ObjectState::Present { owner: &object.owner, acl }
             }
             Self::Upload(initiator) => ObjectState::Upload { initiator: Some(initiator) },
         }
@@ -162,6 +182,19 @@ pub(super) fn is_always_denied(exchange: &Exchange, bucket: &Bucket, right: &Rig
     matches!(decision, Decision::Deny(_)) && !values.was_version_tested.get()
 }
 
+/// Returns whether the denied `right` would be allowed on an object whose own ACL is OSS's `public-read-write`.
+pub(super) fn is_allowed_on_open_object(exchange: &Exchange, bucket: &Bucket, right: &Right) -> bool {
+    let is_write =
+        matches!((right.action, &right.target), (Action::PutObject | Action::DeleteObject, RightTarget::Object(..)));
+    // With DeleteObjects, a stranger could cause a thousand lookups in any private bucket.
+    if !is_write || exchange.operation == "DeleteObjects" {
+        return false;
+    }
+    let acl = Acl::new(vec![Grant::to_group(Group::OssUsers, Permission::Write)]).expect("one grant is not too many");
+    let state = TargetState::imagined(&bucket.access.owner, Some(acl));
+    decide_with_values(exchange, bucket, right, &state, &values_for_right(exchange, bucket, right, &state)).is_allowed()
+}
+
 /// Returns whether `right` is allowed; `None` if other tags could give another decision.
 pub(super) fn decide_before_tags(
     exchange: &Exchange,
@@ -194,7 +227,7 @@ fn decide_with_values(
     let resource = match &right.target {
         RightTarget::Bucket | RightTarget::Listing(_) => AccessedResource::Bucket(access),
         RightTarget::Object(key, _) => {
-            AccessedResource::Object { bucket: access, key, state: target_state.for_policy() }
+            AccessedResource::Object { bucket: access, key, state: target_state.for_policy(access) }
         }
         RightTarget::NewObject(key) => AccessedResource::Object { bucket: access, key, state: ObjectState::Absent },
         RightTarget::Upload(key, _) => {
@@ -234,6 +267,7 @@ fn values_for_right<'a>(
         version,
         prefix,
         object_tags: target_state.tags(),
+        has_versions: bucket.settings.versioning != VersioningMode::Off,
         ..values_of_request(exchange, right.action, &bucket.access.namespace)
     }
 }
@@ -244,6 +278,7 @@ fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a 
         action,
         request: &exchange.facts,
         user_tags: &exchange.caller.permissions().tags,
+        access_key: exchange.caller.identity().and_then(|identity| identity.access_key()),
         token: exchange.caller.identity().and_then(|identity| identity.token()),
         caller_namespace: exchange.caller.namespace(),
         caller_account: exchange.caller.principal().account().map(|(_, number)| number),
@@ -256,6 +291,7 @@ fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a 
         were_tags_tested: Cell::new(false),
         prefix: None,
         object_tags: &[],
+        has_versions: false,
         new_tags: OnceCell::new(),
     }
 }

@@ -2,6 +2,8 @@
 
 mod encrypt;
 
+use bytes::Bytes;
+use cairn_catalog::format::GUARDS_FORMAT;
 use cairn_catalog::reply::Completed;
 use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectLock, UploadRow};
 use cairn_model::buckets::Freshness;
@@ -10,18 +12,22 @@ use cairn_model::log_and_convert;
 use cairn_objects::limits::COMPLETE_TRIES_MAX;
 use cairn_objects::{CompleteParts, ListedUploadPart, ObjectError, UploadParts};
 use cairn_policy::Action;
+use cairn_s3::acl::RequestedAcl;
 use cairn_s3::lifecycle::RemovalNotice;
 use cairn_s3::operation::{CompleteMultipartUpload, CompleteMultipartUploadOutput, CompletedPart};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
+use cairn_types::record::Record;
 
 use self::encrypt::complete_encrypted;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
+use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption};
 use crate::steps::encryption::{require_use_of_stored_key, upload_key};
 use crate::steps::facts::{object_checksum, upload_checksum};
+use crate::steps::format::require_format;
 use crate::steps::preconditions::with_condition;
 
 impl Serve for CompleteMultipartUpload {
@@ -32,9 +38,15 @@ impl Serve for CompleteMultipartUpload {
         let upload = Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id));
         // The upload may overwrite an existing object, and a policy may forbid that because of that object's tags.
         let replace = Right::on_object(Action::PutObject, &self.key, None);
+        let set_acl =
+            (self.acl != RequestedAcl::Unspecified).then(|| Right::on_new_object(Action::PutObjectAcl, &self.key));
         DecidedBeforeServing {
             bucket: self.bucket.clone(),
-            rights: [upload, replace].into_iter().chain(Right::for_condition(&self.key, &self.precondition)).collect(),
+            rights: [upload, replace]
+                .into_iter()
+                .chain(set_acl)
+                .chain(Right::for_condition(&self.key, &self.precondition))
+                .collect(),
             served_in: ServedIn::WritingRegion,
             freshness: Freshness::Cached,
         }
@@ -67,6 +79,7 @@ async fn complete_upload(
         expected_size: request.object_size,
         expected_checksum: request.checksum,
         lock: None,
+        acl: None,
         original: None,
     };
     let completed = retry_on_change!(bucket, complete_with_current_parts(&exchange, &bucket, &request, &command));
@@ -156,7 +169,8 @@ async fn complete_with_current_parts(
         };
         if let Some(parts) = &stored_parts {
             bucket.prepare_condition(&command.key, &command.precondition).await?;
-            command.lock = lock_to_publish(bucket, parts.upload())?;
+            command.acl = acl_to_publish(exchange, bucket, request, parts.upload()).await?;
+            command.lock = lock_to_publish(bucket, parts.upload(), &command)?;
             if let Some(new) = encryption_to_add(exchange, bucket, parts.upload()).await? {
                 let encryption = UploadEncryption::Encrypted(new.row.clone());
                 let completed = Box::pin(complete_encrypted(exchange, bucket, &command, parts, new)).await;
@@ -176,9 +190,29 @@ async fn complete_with_current_parts(
     }
 }
 
+/// Returns the ACL that must replace the upload's ACL, if the request names one.
+async fn acl_to_publish(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    request: &CompleteMultipartUpload,
+    upload: &UploadRow,
+) -> Result<Option<Bytes>, S3Error> {
+    if request.acl == RequestedAcl::Unspecified {
+        return Ok(None);
+    }
+    require_format(exchange, GUARDS_FORMAT, "An ACL in CompleteMultipartUpload").await?;
+    let acl = ResolvedAcl::of(exchange, &request.acl).await?.for_object(bucket.access(), &upload.meta.owner)?;
+    Ok(acl.map(|acl| acl.encode()))
+}
+
 /// Applies the bucket's present rules to the future object. Returns the lock that must replace the upload's lock.
-fn lock_to_publish(bucket: &AuthorisedBucket, upload: &UploadRow) -> Result<Option<ObjectLock>, S3Error> {
+fn lock_to_publish(
+    bucket: &AuthorisedBucket,
+    upload: &UploadRow,
+    command: &CompleteParts,
+) -> Result<Option<ObjectLock>, S3Error> {
     let mut meta = upload.meta.clone();
+    meta.acl = command.acl.clone().or(meta.acl);
     if let Some(lock) = &mut meta.lock
         && upload.origin.as_ref().is_some_and(|origin| origin.has_default_retention)
     {

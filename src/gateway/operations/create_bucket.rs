@@ -62,6 +62,7 @@ pub(crate) async fn create_bucket(
         require_on_new_bucket(exchange, Action::TagResource, &request.bucket)?;
     }
     let acl = ResolvedAcl::of(exchange, &request.acl).await?;
+    acl.require_format_of_copy(exchange, &exchange.writer()).await?;
     let new = new_bucket(exchange, &request, &acl, &configuration.tags)?;
     let session = exchange.gateway.objects().session();
     match cairn_metadata::create_bucket(session, new, exchange.deadline).await {

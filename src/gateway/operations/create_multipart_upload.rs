@@ -56,10 +56,9 @@ async fn begin(
     bucket: &mut AuthorisedBucket,
     create: &CreateMultipartUpload,
 ) -> Result<(UploadId, Option<Encryption>), S3Error> {
-    let (initiator, _) = exchange.require_account()?;
     let protection = Protection::checked(exchange, bucket, &create.settings, SentChecksum::NoBody).await?;
     let encryption = new_encryption(exchange, bucket, &create.settings.encryption).await?.map(|new| new.row);
-    let upload = new_upload(bucket, create, initiator, encryption);
+    let upload = new_upload(bucket, create, &protection.writer, encryption);
     let upload_id = retry_on_change!(bucket, |view| async {
         let mut upload = upload.clone();
         protection.apply_to(bucket, &mut upload.meta)?;

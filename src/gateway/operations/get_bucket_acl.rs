@@ -1,9 +1,10 @@
 //! `GET /bucket?acl`: shows the bucket's owner and grants.
 
 use cairn_model::buckets::Freshness;
-use cairn_policy::Action;
+use cairn_policy::{AclTarget, Action};
 use cairn_s3::S3Error;
 use cairn_s3::operation::GetBucketAcl;
+use cairn_types::s3::OssAcl;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
@@ -32,6 +33,7 @@ impl Serve for GetBucketAcl {
         let access = bucket.access();
         // While ACLs are disabled, the stored ACL is kept but not shown.
         let acl = if access.ownership.has_acls() { access.acl.as_ref() } else { None };
-        Ok(acl_output(exchange, &access.owner, acl).await.into())
+        let word = acl.map_or(Some(OssAcl::Private), |acl| acl.to_oss(AclTarget::Bucket { owner: &access.owner }));
+        Ok(self.form.show(acl_output(exchange, &access.owner, acl).await, word)?.into())
     }
 }

@@ -1,12 +1,15 @@
 //! `GET /bucket/key?acl`: shows a version's owner and grants.
 
-use cairn_policy::{Acl, Action};
+use cairn_policy::{Acl, AclTarget, Action};
 use cairn_s3::operation::{GetObjectAcl, GetObjectAclOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
+use cairn_types::s3::OssAcl;
 
 use super::Serve;
-use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions, WhenFound};
+use crate::access::{
+    AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, VersionActions, WhenFound, is_private_replica,
+};
 use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::acl::acl_output;
 
@@ -33,9 +36,14 @@ impl Serve for GetObjectAcl {
         let acl = if access.ownership.has_acls() {
             // A damaged ACL passes the access check if the right was granted without looking at the object.
             let stored = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3ErrorCode::InternalError)?;
-            acl_output(exchange, &meta.owner, stored.as_ref()).await
+            let word = match &stored {
+                Some(acl) => acl.to_oss(AclTarget::Object { owner: &meta.owner, bucket_owner: &access.owner }),
+                None if is_private_replica(found.version()) => Some(OssAcl::Private),
+                None => Some(OssAcl::Default),
+            };
+            self.form.show(acl_output(exchange, &meta.owner, stored.as_ref()).await, word)?
         } else {
-            acl_output(exchange, &access.owner, None).await
+            self.form.show(acl_output(exchange, &access.owner, None).await, Some(OssAcl::Default))?
         };
         Ok(found.reply(GetObjectAclOutput { acl, version_id: bucket.shown_id(found.version().id()) }))
     }

@@ -35,6 +35,7 @@ impl Serve for PutBucketAcl {
     ) -> Result<Reply<Self::Output>, S3Error> {
         self.checksums.verify(body.document())?;
         let new_acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
+        new_acl.require_format_of_copy(exchange, &bucket.access().owner).await?;
         retry_on_change!(bucket, async {
             let acl = new_acl.for_bucket(bucket.access())?;
             Change::acl(bucket.configuration(), acl).apply(exchange, bucket).await

@@ -3,16 +3,19 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use cairn_catalog::format::IAM_FORMAT;
 use cairn_catalog::rows::ObjectMeta;
 use cairn_iam::minio::import::ignores_acls;
+use cairn_model::failover::require_format_of_copy;
 use cairn_policy::{Acl, AclError, AclTarget, BucketAccess, NewAcl};
 use cairn_s3::acl::{AccessControlPolicy, ReplacementAcl, RequestedAcl, RequestedGrant, RequestedGrantee};
 use cairn_s3::response::{AccessControlOutput, ShownGrant, ShownGrantee};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::CanonicalId;
 use cairn_types::record::Record;
-use cairn_types::s3::{CannedAcl, Grant, Grantee};
+use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, OssAcl, Permission};
 
+use super::format::require_format;
 use crate::request::{AccountIdentifier, Exchange, Owners, find_account};
 
 /// The ACL of a request, after the accounts in its grants were looked up and replaced with their canonical ids.
@@ -22,6 +25,7 @@ pub(crate) enum ResolvedAcl {
     Grants(Acl),
     /// An `AccessControlPolicy` document, which also names the owner.
     Document(CanonicalId, Acl),
+    Oss(OssAcl),
 }
 
 impl ResolvedAcl {
@@ -37,10 +41,14 @@ impl ResolvedAcl {
                 RequestedAcl::Canned(
                     CannedAcl::PublicRead | CannedAcl::PublicReadWrite | CannedAcl::AuthenticatedRead,
                 ) if ignores_acls(exchange.caller.permissions()) => Self::Nothing,
+                RequestedAcl::Oss(named) if named.is_public() && ignores_acls(exchange.caller.permissions()) => {
+                    Self::Nothing
+                }
+                RequestedAcl::Oss(named) => Self::Oss(*named),
                 RequestedAcl::Canned(canned) => Self::Canned(*canned),
                 RequestedAcl::Grants(grants) => Self::Grants(resolve_grants(exchange, grants).await?),
             };
-        acl.if_caller_may_share(exchange)
+        acl.if_caller_may_share(exchange)?.if_format_allows(exchange).await
     }
 
     /// Reads the new ACL of a `PutBucketAcl` or `PutObjectAcl`.
@@ -49,13 +57,37 @@ impl ResolvedAcl {
     /// As [`ResolvedAcl::of`].
     pub(crate) async fn of_change(exchange: &Exchange, change: ReplacementAcl) -> Result<Self, S3Error> {
         let acl = match change {
+            ReplacementAcl::Oss(named) => Self::Oss(named),
             ReplacementAcl::Canned(canned) => Self::Canned(canned),
             ReplacementAcl::Grants(grants) => Self::Grants(resolve_grants(exchange, &grants).await?),
             ReplacementAcl::Policy(AccessControlPolicy { owner, grants }) => {
                 Self::Document(CanonicalId { digits: owner }, resolve_grants(exchange, &grants).await?)
             }
         };
-        acl.if_caller_may_share(exchange)
+        acl.if_caller_may_share(exchange)?.if_format_allows(exchange).await
+    }
+
+    async fn if_format_allows(self, exchange: &Exchange) -> Result<Self, S3Error> {
+        if self.is_public_in_oss() {
+            Box::pin(require_format(exchange, IAM_FORMAT, "A public ACL of OSS")).await?;
+        }
+        Ok(self)
+    }
+
+    /// Checks that the region which copies the buckets of `owner`, if there is one, can read this ACL.
+    pub(crate) async fn require_format_of_copy(&self, exchange: &Exchange, owner: &CanonicalId) -> Result<(), S3Error> {
+        if self.is_public_in_oss() {
+            require_format_of_copy(exchange.gateway.model(), owner, IAM_FORMAT).await?;
+        }
+        Ok(())
+    }
+
+    fn is_public_in_oss(&self) -> bool {
+        match self {
+            Self::Nothing | Self::Canned(_) => false,
+            Self::Grants(acl) | Self::Document(_, acl) => acl.has_oss_grant(),
+            Self::Oss(named) => named.is_public(),
+        }
     }
 
     fn if_caller_may_share(self, exchange: &Exchange) -> Result<Self, S3Error> {
@@ -65,6 +97,7 @@ impl ResolvedAcl {
                 false
             }
             Self::Canned(_) => true,
+            Self::Oss(named) => named.is_public(),
             Self::Grants(acl) | Self::Document(_, acl) => acl.grants_others(&exchange.writer()),
         };
         if shares && ignores_acls(exchange.caller.permissions()) {
@@ -78,8 +111,16 @@ impl ResolvedAcl {
         match self {
             Self::Nothing => NewAcl::Nothing,
             Self::Canned(canned) => NewAcl::Canned(*canned),
+            Self::Oss(named) => NewAcl::Oss(*named),
             Self::Grants(acl) | Self::Document(_, acl) => NewAcl::Grants(acl),
         }
+    }
+
+    fn object_owner<'a>(&self, bucket: &'a BucketAccess, writer: &'a CanonicalId) -> &'a CanonicalId {
+        if bucket.takes_new_objects() {
+            return &bucket.owner;
+        }
+        self.as_new_acl().object_owner(bucket.ownership, writer, &bucket.owner)
     }
 
     /// Returns whether the bucket's object ownership setting accepts this ACL.
@@ -92,7 +133,7 @@ impl ResolvedAcl {
     /// # Errors
     /// As [`ResolvedAcl::apply_to`].
     pub(crate) fn check(&self, bucket: &BucketAccess, writer: &CanonicalId) -> Result<(), S3Error> {
-        let owner = self.as_new_acl().object_owner(bucket.ownership, writer, &bucket.owner);
+        let owner = self.object_owner(bucket, writer);
         self.for_object(bucket, owner).map(drop)
     }
 
@@ -107,7 +148,7 @@ impl ResolvedAcl {
         writer: &CanonicalId,
         meta: &mut ObjectMeta,
     ) -> Result<(), S3Error> {
-        let owner = self.as_new_acl().object_owner(bucket.ownership, writer, &bucket.owner);
+        let owner = self.object_owner(bucket, writer);
         meta.owner = owner.clone();
         meta.uploader = (owner != writer).then(|| writer.clone());
         meta.acl = self.for_object(bucket, owner)?.map(|acl| acl.encode());
@@ -148,6 +189,10 @@ impl ResolvedAcl {
             Self::Document(named_owner, _) if named_owner != owner => return Err(S3ErrorCode::AccessDenied.into()),
             Self::Canned(canned) => Acl::canned(*canned, target).map_err(acl_error)?,
             Self::Grants(acl) | Self::Document(_, acl) => acl.clone(),
+            Self::Oss(named) => match Acl::of_oss(*named, target) {
+                Some(acl) => acl,
+                None => return Ok(None),
+            },
         };
         if acl.is_blocked_by(bucket.public_access_block) {
             return Err(S3ErrorCode::AccessDenied.into());
@@ -162,6 +207,9 @@ pub(crate) fn acl_headers(bucket: &BucketAccess, meta: &ObjectMeta) -> Result<Ve
     let acl = meta.acl.clone().map(Acl::decode).transpose().map_err(|_| S3Error::new(S3ErrorCode::AccessDenied))?;
     let Some(acl) = acl.filter(|acl| acl.grants_others(&meta.owner)) else { return Ok(Vec::new()) };
     let target = AclTarget::Object { owner: &meta.owner, bucket_owner: &bucket.owner };
+    if acl.has_oss_grant() {
+        return Ok(vec![("x-amz-acl", acl.to_oss(target).unwrap_or(OssAcl::PublicReadWrite).as_str().to_owned())]);
+    }
     let fits = |&canned: &CannedAcl| Acl::canned(canned, target).is_ok_and(|other| other == acl);
     if let Some(canned) = CannedAcl::ALL.into_iter().find(fits) {
         return Ok(vec![("x-amz-acl", canned.as_str().to_owned())]);
@@ -219,6 +267,10 @@ pub(crate) async fn resolve_grants(exchange: &Exchange, grants: &[RequestedGrant
         let grantee = match grantee {
             RequestedGrantee::Canonical(id) => Grantee::Account(account_of_id(exchange, id).await?),
             RequestedGrantee::Email(email) => Grantee::Account(account_of_email(exchange, email).await?),
+            RequestedGrantee::Group(Group::OssUsers) if !matches!(permission, Permission::Read | Permission::Write) => {
+                let message = "The public group of OSS takes only READ and WRITE.";
+                return Err(S3Error::invalid_argument("Permission", permission.as_str(), message));
+            }
             RequestedGrantee::Group(group) => Grantee::Group(*group),
         };
         resolved.push(Grant { grantee, permission: *permission });

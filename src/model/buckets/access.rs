@@ -7,6 +7,7 @@ use cairn_catalog::rows::BucketRow;
 use cairn_policy::{Acl, BucketAccess, BucketRef, KeptPolicy};
 use cairn_s3::configuration::{Payer, RequestPayment, parse_public_access_block};
 use cairn_s3::operation::BucketConfiguration;
+use cairn_s3::tagging::{TagHolder, TagSet};
 use cairn_types::record::Record;
 
 /// A part of a bucket's stored configuration that cannot be decoded.
@@ -55,6 +56,9 @@ impl Compiled {
         let document = |kind: BucketConfiguration| {
             documents.iter().find(|(name, _)| name == kind.parameter()).map(|(_, document)| document)
         };
+        self.access.has_ownership_rule = document(BucketConfiguration::OwnershipControls).is_some();
+        let tags = document(BucketConfiguration::Tagging).map(|tags| TagSet::parse_document(TagHolder::Bucket, tags));
+        self.access.tags = tags.and_then(Result::ok).map(TagSet::into_pairs).unwrap_or_default();
         if let Some(acl) = &row.settings.acl {
             self.access.acl = Some(Acl::decode(acl.clone()).map_err(|error| Unreadable::new("ACL", &error))?);
         }

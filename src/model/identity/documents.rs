@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::rows::{GROUP_KIND, GROUP_NAME_KIND, HolderRow};
-use cairn_policy::{KeptPolicy, PolicyError, require_format_1};
+use cairn_policy::{Acl, KeptPolicy, PolicyError, require_format_1};
 use cairn_types::record::Record;
 
 use super::built_in::BUILT_IN_PREFIX;
@@ -38,4 +38,9 @@ pub fn policy_needs_format_2(document: &[u8]) -> bool {
 /// Takes the policy of a bucket in its stored form.
 pub fn kept_policy_needs_format_2(stored: &Bytes) -> bool {
     KeptPolicy::decode(stored.clone()).is_ok_and(|kept| policy_needs_format_2(kept.text.as_bytes()))
+}
+
+/// Takes the ACL of a bucket in its stored form.
+pub fn acl_needs_format_2(stored: &Bytes) -> bool {
+    Acl::decode(stored.clone()).is_ok_and(|acl| acl.has_oss_grant())
 }

@@ -59,6 +59,7 @@ struct StoredKey {
 
 /// An opened session token.
 pub(super) struct Session {
+    pub(super) access_key: String,
     pub(super) token: Token,
     pub(super) secret: SecretKey,
     pub(super) policy: Option<Arc<IdentityPolicy>>,
@@ -172,6 +173,12 @@ impl Identity {
     /// Returns the stored access key behind the credentials.
     pub fn key(&self) -> Option<&KeySource> {
         self.key.as_ref().map(|key| &key.source)
+    }
+
+    /// Returns the id of the access key with which the caller signs, also if that key is temporary.
+    #[must_use]
+    pub fn access_key(&self) -> Option<&str> {
+        self.session.as_ref().map(|session| session.access_key.as_str()).or_else(|| Some(&self.key()?.id))
     }
 
     #[inline]

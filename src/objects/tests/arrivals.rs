@@ -177,6 +177,7 @@ fn an_encrypted_multipart_version_keeps_its_id_and_parts() {
             expected_size: None,
             expected_checksum: None,
             lock: None,
+            acl: None,
             original: None,
         };
         let found = objects.upload_parts(bucket, &key("key"), upload).await.unwrap();

@@ -108,6 +108,7 @@ fn parts_of_one_object_have_keys_of_their_own() {
             expected_size: None,
             expected_checksum: None,
             lock: None,
+            acl: None,
             original: None,
         };
         let found = cluster.objects.upload_parts(&cluster.bucket, &key("key"), upload).await.unwrap();

@@ -149,6 +149,7 @@ fn parts_of_a_renamed_upload_are_found() {
             expected_size: None,
             expected_checksum: None,
             lock: None,
+            acl: None,
             original: None,
         };
         cluster.complete(&complete).await.unwrap();

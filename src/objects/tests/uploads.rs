@@ -44,6 +44,7 @@ fn complete(upload: UploadId, parts: Vec<ListedUploadPart>) -> CompleteParts {
         expected_size: None,
         expected_checksum: None,
         lock: None,
+        acl: None,
         original: None,
     }
 }

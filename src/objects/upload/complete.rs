@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use cairn_catalog::command::{CompleteUpload, ListedPart};
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::reply::Completed;
@@ -47,6 +48,8 @@ pub struct CompleteParts {
     pub expected_checksum: Option<ExpectedChecksum>,
     /// Replaces the lock that the upload was begun with.
     pub lock: Option<ObjectLock>,
+    /// Replaces the ACL that the upload was begun with.
+    pub acl: Option<Bytes>,
     /// The client's upload, if `upload` is an encrypted copy of it. Both uploads end.
     pub original: Option<UploadId>,
 }
@@ -161,6 +164,7 @@ impl Objects {
             facts,
             expected_size: complete.expected_size,
             lock: complete.lock.clone(),
+            acl: complete.acl.clone(),
             original: complete.original,
             checked: bucket.checked.clone(),
             ..CompleteUpload::default()

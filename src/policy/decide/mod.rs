@@ -11,7 +11,7 @@
 //! 2. **Explicit deny.** A matching deny in a policy of the user or of the bucket refuses the request, even for the
 //!    owner of the object. There is one exception: the account that owns a bucket can always read, replace and delete
 //!    the bucket's policy, so it cannot lock itself out.
-//! 3. Anonymous callers cannot take part in multipart uploads.
+//! 3. Anonymous callers cannot take part in multipart uploads, unless the bucket has OSS's `public-read-write`.
 //! 4. **The governing account.** The bucket's owner governs the bucket itself. That owner also governs the writing,
 //!    deleting, locking, restoring and uploading of objects. The object's owner governs reads of the object, and all
 //!    access to its ACL and tags. If the bucket's ownership setting is `BucketOwnerEnforced`, the bucket's owner owns
@@ -53,8 +53,8 @@
 //!
 //! # Bucket ACLs and objects
 //! `WRITE` on a bucket allows a grantee to put objects, and to delete objects that the grantee owns. An anonymous
-//! grantee cannot overwrite an object that was given an ACL of its own. Grants on a bucket never allow reading an
-//! object.
+//! grantee cannot overwrite an object that was given an ACL of its own. S3's grants on a bucket never allow reading an
+//! object. `oss_acl` describes the grants of OSS.
 
 mod question;
 mod sides;
@@ -64,6 +64,7 @@ pub use question::{
 };
 
 use cairn_types::CanonicalId;
+use cairn_types::s3::Permission;
 
 use crate::Principal;
 use crate::action::{Action, ActionScope};
@@ -108,7 +109,8 @@ fn by_trust(question: &Question<'_>, evaluation: &Evaluation<'_>, owner: &Canoni
 
 fn by_sides(question: &Question<'_>, evaluation: &Evaluation<'_>) -> Decision {
     let is_upload = matches!(question.resource.state(), Some(ObjectState::Upload { .. }));
-    if is_upload && *question.principal == Principal::Anonymous {
+    let is_open = || question.resource.bucket().is_some_and(|bucket| bucket.opens_objects(Permission::Write));
+    if is_upload && *question.principal == Principal::Anonymous && !is_open() {
         return Decision::Deny(Denied::AnonymousUpload);
     }
     let Some(governor) = question.governor() else { return Decision::NeedsObject };

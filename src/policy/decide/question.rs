@@ -87,6 +87,10 @@ pub struct BucketAccess {
     /// The bucket's ACL. `None` means that the bucket is private to its owner.
     pub acl: Option<Acl>,
     pub ownership: ObjectOwnership,
+    /// Whether `ownership` was set explicitly.
+    pub has_ownership_rule: bool,
+    /// The tags of the bucket, for the condition key `oss:BucketTag`.
+    pub tags: Vec<(String, String)>,
     pub public_access_block: PublicAccessBlock,
 }
 
@@ -95,6 +99,9 @@ pub struct BucketAccess {
 pub enum ObjectState<'a> {
     /// The object was not read yet. If the decision depends on the object, the result is
     /// [`super::Decision::NeedsObject`].
+    ///
+    /// There is one exception. A denied write or delete would be allowed on an object with OSS's `public-read-write`.
+    /// The caller chooses whether that rare case is worth a lookup.
     Unread,
     /// There is no object. Also used when a request creates an object and sets its ACL, tags or retention at the same
     /// time.
@@ -124,6 +131,8 @@ impl BucketAccess {
             policy: None,
             acl: None,
             ownership: ObjectOwnership::default(),
+            has_ownership_rule: false,
+            tags: Vec::new(),
             public_access_block: PublicAccessBlock::default(),
         }
     }

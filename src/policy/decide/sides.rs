@@ -13,6 +13,7 @@ use crate::action::Action;
 use crate::arn::{AcceptedArns, ResourceArns};
 use crate::context::{CachedContext, Keys};
 use crate::document::{AccessRequest, Effect, IdentityPolicy, MatchingStatements, PrincipalMatch};
+use crate::oss_acl;
 use crate::public_access::PublicAcls;
 
 /// The answer of the caller's side: the caller's account and the user's policies.
@@ -77,7 +78,8 @@ pub(super) struct Evaluation<'a> {
 
 impl<'a> Evaluation<'a> {
     pub(super) fn new(question: &'a Question<'a>) -> Self {
-        Self { question, arns: question.resource.arns(), context: CachedContext::new(question.context) }
+        let context = CachedContext::new(question.context, question.resource.bucket());
+        Self { question, arns: question.resource.arns(), context }
     }
 
     pub(super) fn action(&self) -> Action {
@@ -135,11 +137,16 @@ impl<'a> Evaluation<'a> {
     /// Returns whether the caller owns the bucket and is reading or changing the bucket's policy. In that case the
     /// policy's `Deny` statements are ignored, so that an account cannot lock itself out of its own bucket.
     fn manages_own_policy(&self) -> bool {
+        is_about_policy(self.question.action) && self.is_bucket_owner()
+    }
+
+    /// Returns whether the caller is the account that owns the bucket, with its full rights.
+    fn is_bucket_owner(&self) -> bool {
         let is_owner = match (self.question.principal, self.question.resource.bucket()) {
             (Principal::Account { id, .. }, Some(bucket)) => *id == bucket.owner,
             _ => false,
         };
-        is_owner && self.question.ceilings.is_empty() && is_about_policy(self.question.action)
+        is_owner && self.question.ceilings.is_empty()
     }
 
     pub(super) fn identity_side(&self) -> IdentitySide {
@@ -165,6 +172,7 @@ impl<'a> Evaluation<'a> {
             self.ask_bucket_acl(&mut side);
         }
         self.ask_object_acl(&mut side);
+        self.ask_oss_acls(&mut side);
         self.ask_initiator(&mut side);
         side
     }
@@ -238,6 +246,16 @@ impl<'a> Evaluation<'a> {
         }
     }
 
+    fn ask_oss_acls(&self, side: &mut ResourceSide) {
+        let AccessedResource::Object { bucket, state, .. } = self.question.resource else { return };
+        match oss_acl::ask(bucket, self.question.action, state) {
+            _ if matches!(self.question.principal, Principal::Service(_)) => {}
+            Some(Decision::Allow(allowed)) => side.add(Some(PrincipalMatch::Directly), allowed),
+            Some(Decision::NeedsObject) => side.needs_object = true,
+            Some(Decision::Deny(_)) | None => {}
+        }
+    }
+
     fn ask_initiator(&self, side: &mut ResourceSide) {
         let is_about_upload =
             matches!(self.question.action, Action::AbortMultipartUpload | Action::ListMultipartUploadParts);
@@ -285,6 +303,7 @@ impl<'a> Evaluation<'a> {
     fn request<'p>(&'p self, arns: AcceptedArns<'p>) -> AccessRequest<'p> {
         AccessRequest {
             principal: self.question.principal,
+            is_bucket_owner: self.is_bucket_owner(),
             action: self.question.action,
             arns,
             keys: Keys {

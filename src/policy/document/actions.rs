@@ -7,7 +7,7 @@ use super::resources::Resources;
 use super::statement::Effect;
 use crate::action::{Action, ActionScope, ActionSet, actions_matching, is_action_text};
 
-const REPLICATING: [Action; 3] = [Action::ReplicateObject, Action::ReplicateDelete, Action::ReplicateTags];
+pub(super) const REPLICATING: [Action; 3] = [Action::ReplicateObject, Action::ReplicateDelete, Action::ReplicateTags];
 
 pub(super) struct Actions {
     pub(super) covered: ActionSet,

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::json::Json;
+use super::ram;
 use crate::action::{Action, ActionScope, ActionSet, actions_matching};
 use crate::pattern::Glob;
 
@@ -39,10 +40,10 @@ pub enum DialectWarning {
     NoKmsKey { resource: String },
 }
 
-/// Returns the warnings for the policy of a user. A document that is not JSON has none.
+/// Returns the warnings for the policy of a user. A document that is not JSON has none, nor has a RAM policy.
 pub fn dialect_warnings(document: &[u8]) -> BTreeSet<DialectWarning> {
     let mut warnings = BTreeSet::new();
-    let Ok(policy) = Json::parse(document) else { return warnings };
+    let Some(policy) = Json::parse(document).ok().filter(|policy| !ram::is_ram(policy)) else { return warnings };
     if policy.count("${") > 0 && !texts(&policy, "Version").any(|version| version == "2012-10-17") {
         warnings.insert(DialectWarning::VariablesWithoutVersion);
     }

@@ -65,6 +65,9 @@ pub enum PolicyError {
     /// The action applies to none of the statement's resources.
     #[error("Action does not apply to any resource(s) in statement: {text}")]
     ActionWithoutResource { text: String },
+    /// A RAM policy allows an action that Cairn can grant only together with a wider one.
+    #[error("Policy can allow {text} only together with {wider}, because both are one right here")]
+    ActionNeedsWider { text: String, wider: &'static str },
     #[error("Invalid principal in policy: {text}")]
     Principal { text: String },
     /// A user's policy contains `Principal` or `NotPrincipal`.

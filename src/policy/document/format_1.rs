@@ -5,6 +5,7 @@
 
 use super::PolicyError;
 use super::json::Json;
+use super::ram;
 use crate::action::{Action, actions_matching};
 use crate::condition::Instant;
 use crate::{ConditionKey, Fact};
@@ -17,6 +18,9 @@ const KEYS_OF_FORMAT_2: [&str; 3] = ["s3:if-match", "s3:if-none-match", "s3:obje
 /// [`PolicyError::NeedsFormat2`]
 pub fn require_format_1(document: &[u8]) -> Result<(), PolicyError> {
     let policy = Json::parse(document)?;
+    if ram::is_ram(&policy) {
+        return Err(PolicyError::NeedsFormat2 { text: r#""Version": "1""#.to_owned() });
+    }
     if !policy.items_of("ID").is_empty() {
         return Err(PolicyError::NeedsFormat2 { text: "ID".to_owned() });
     }
@@ -59,7 +63,16 @@ fn new_bucket_action(statement: &Json) -> Option<&str> {
 
 fn is_new_key(name: &str) -> bool {
     let is_new = |key: ConditionKey| {
-        key.fact().is_of_identity_call() || matches!(key.fact(), Fact::Claim(_) | Fact::Compartment)
+        key.fact().is_of_identity_call()
+            || matches!(
+                key.fact(),
+                Fact::Claim(_)
+                    | Fact::Compartment
+                    | Fact::AccessKeyId
+                    | Fact::BucketTag
+                    | Fact::OssBucketAcl
+                    | Fact::OssObjectAcl
+            )
     };
     ConditionKey::parse(name).is_some_and(is_new) || KEYS_OF_FORMAT_2.iter().any(|key| key.eq_ignore_ascii_case(name))
 }

@@ -9,6 +9,7 @@ mod json;
 mod kept;
 mod policy;
 mod principals;
+mod ram;
 mod resources;
 mod statement;
 

@@ -4,6 +4,7 @@ use super::PolicyError;
 use super::elements::{Elements, wrong_type};
 use super::json::Json;
 use super::principals::{NamedPrincipal, PrincipalMatch};
+use super::ram;
 use super::statement::{AccessRequest, Applies, Effect, Statement};
 use crate::action::ActionSet;
 use crate::arn::BucketRef;
@@ -23,12 +24,14 @@ pub(super) enum Attached<'a> {
 }
 
 /// The version of the policy language, from the element `Version`.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Language {
     /// 2008-10-17, and the default. `${…}` is plain text.
     Of2008,
     /// 2012-10-17. `${…}` is a variable.
     Of2012,
+    /// 1: the language of Alibaba's RAM (see [`ram`]). `${…}` is plain text.
+    Ram,
 }
 
 impl Language {
@@ -41,6 +44,7 @@ impl Language {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Policy {
     statements: Vec<Statement>,
+    is_ram: bool,
     /// All actions that any statement allows. If a request's action is not in this set, `find` skips the `Allow`
     /// statements.
     allowed: ActionSet,
@@ -73,6 +77,7 @@ impl Policy {
         let language = match elements.take_text("Version")?.as_deref() {
             None | Some("2008-10-17") => Language::Of2008,
             Some("2012-10-17") => Language::Of2012,
+            Some(ram::VERSION) => Language::Ram,
             Some(_) => return Err(PolicyError::Version),
         };
         if elements.take_text("Id")?.is_none() {
@@ -97,15 +102,19 @@ impl Policy {
             return Err(PolicyError::TooManyVariables);
         }
         let statements = statements.into_iter().map(|json| Statement::parse(json, attached, language));
-        Ok(Self::compile(statements.collect::<Result<_, _>>()?))
+        Ok(Self::compile(statements.collect::<Result<_, _>>()?, language))
     }
 
-    fn compile(statements: Vec<Statement>) -> Self {
+    fn compile(statements: Vec<Statement>, language: Language) -> Self {
         let of = |effect| {
             let statements = statements.iter().filter(|statement| statement.effect == effect);
             statements.fold(ActionSet::default(), |set, statement| set.union(statement.actions))
         };
-        Self { allowed: of(Effect::Allow), denied: of(Effect::Deny), statements }
+        Self { allowed: of(Effect::Allow), denied: of(Effect::Deny), statements, is_ram: language == Language::Ram }
+    }
+
+    pub(crate) fn is_ram(&self) -> bool {
+        self.is_ram
     }
 
     pub(super) fn set_user_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
@@ -189,6 +198,13 @@ impl BucketPolicy {
         self.is_public
     }
 
+    /// Returns whether a RAM statement tests `acs:SourceIp` without `acs:SourceVpc`, which OSS itself refuses.
+    pub fn tests_address_without_vpc(&self) -> bool {
+        let tests = |statement: &Statement, name: &str| statement.conditions.iter().any(|it| it.key.name() == name);
+        let mut statements = self.policy.statements.iter();
+        self.policy.is_ram && statements.any(|it| tests(it, "aws:sourceip") && !tests(it, "aws:sourcevpc"))
+    }
+
     /// Returns the `Sid` of the statement with this index.
     pub fn sid(&self, statement: usize) -> Option<&str> {
         self.policy.sid(statement)
@@ -223,6 +239,11 @@ impl IdentityPolicy {
         let policy = Policy::parse(parse_object(document)?, Attached::ToIdentity)?;
         check_sids(&policy)?;
         Ok(Self(policy))
+    }
+
+    /// Returns whether the policy is written in the language of Alibaba's RAM.
+    pub fn is_ram(&self) -> bool {
+        self.0.is_ram
     }
 
     /// Returns the `Sid` of the statement with this index.

@@ -5,6 +5,8 @@ use cairn_types::{AccountId, CanonicalId};
 use super::PolicyError;
 use super::elements::{Elements, Negatable, Scalars, texts};
 use super::json::Json;
+use super::policy::Language;
+use super::ram;
 use crate::{Issuer, Principal};
 
 /// A principal that is named in a bucket's policy.
@@ -54,9 +56,13 @@ pub(crate) struct Principals {
 impl Principals {
     /// # Errors
     /// Fails if a value is not a valid principal.
-    pub(super) fn parse(element: Negatable) -> Result<Self, PolicyError> {
+    pub(super) fn parse(element: Negatable, language: Language) -> Result<Self, PolicyError> {
         let Negatable { json, is_negated, .. } = element;
         let named = match json {
+            Json::List(list) if language == Language::Ram && is_negated && list.is_empty() => {
+                return Err(PolicyError::Empty { name: "NotPrincipal".to_owned() });
+            }
+            json if language == Language::Ram => ram::principals(json)?,
             Json::Text(text) if text == "*" => vec![NamedPrincipal::Everyone],
             Json::Text(text) => return Err(PolicyError::Principal { text }),
             json => parse_kinds(json)?,
@@ -88,6 +94,11 @@ impl Principals {
     /// Returns whether the statement covers arbitrary callers, through `*` or `NotPrincipal`.
     pub(crate) fn include_everyone(&self) -> bool {
         self.is_negated || self.named.contains(&NamedPrincipal::Everyone)
+    }
+
+    /// Returns whether the statement names `*` and nobody else.
+    pub(super) fn name_only_everyone(&self) -> bool {
+        !self.is_negated && self.named == [NamedPrincipal::Everyone]
     }
 
     /// Returns how the statement applies to `principal`, or `None` if it does not.
@@ -137,7 +148,7 @@ impl NamedPrincipal {
     }
 
     /// Parses a value of `AWS`: an account's number, the ARN of an account or of one of its users or roles, or `*`.
-    fn parse_aws(text: &str) -> Option<Self> {
+    pub(super) fn parse_aws(text: &str) -> Option<Self> {
         if text == "*" {
             return Some(Self::Everyone);
         }
@@ -174,7 +185,7 @@ fn user_behind(principal: &Principal) -> Option<(&str, PrincipalMatch)> {
     }
 }
 
-fn parse_number(text: &str) -> Option<AccountId> {
+pub(super) fn parse_number(text: &str) -> Option<AccountId> {
     let is_number = text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then(|| text.parse().ok())?.map(|number| AccountId { number })
 }
@@ -200,7 +211,7 @@ fn parse_kinds(json: Json) -> Result<Vec<NamedPrincipal>, PolicyError> {
     Ok(named)
 }
 
-fn parse_canonical(text: &str) -> Option<NamedPrincipal> {
+pub(super) fn parse_canonical(text: &str) -> Option<NamedPrincipal> {
     let is_id = text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     is_id.then(|| NamedPrincipal::Canonical(CanonicalId { digits: text.to_ascii_lowercase() }))
 }

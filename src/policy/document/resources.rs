@@ -3,6 +3,7 @@
 use super::PolicyError;
 use super::elements::{Negatable, Scalars, texts};
 use super::policy::{Attached, Language};
+use super::ram::RamResource;
 use super::statement::Effect;
 use crate::arn::{AcceptedArns, BucketRef, S3_ARN};
 use crate::condition_key::ConditionKey;
@@ -14,6 +15,8 @@ use crate::pattern::{Casing, Pattern, Syntax};
 pub(crate) struct Resources {
     is_negated: bool,
     patterns: Vec<Pattern>,
+    /// A RAM policy has these in place of `patterns`.
+    of_ram: Vec<RamResource>,
     /// Whether the statement could cover the bucket itself. Only meaningful in a bucket's policy.
     pub(super) may_name_bucket: bool,
     /// Whether the statement could cover objects. Only meaningful in a bucket's policy.
@@ -23,7 +26,13 @@ pub(crate) struct Resources {
 impl Resources {
     /// Returns the resources of a statement in a trust policy, which covers its role without naming it.
     pub(super) fn any() -> Self {
-        Self { is_negated: true, patterns: Vec::new(), may_name_bucket: false, may_name_objects: false }
+        Self {
+            is_negated: true,
+            patterns: Vec::new(),
+            of_ram: Vec::new(),
+            may_name_bucket: false,
+            may_name_objects: false,
+        }
     }
 
     /// # Errors
@@ -32,9 +41,13 @@ impl Resources {
         let Negatable { name, json, is_negated } = element;
         let syntax = Syntax { has_wildcards: true, has_variables: language.has_variables() };
         let mut resources =
-            Self { is_negated, patterns: Vec::new(), may_name_bucket: is_negated, may_name_objects: is_negated };
+            Self { is_negated, may_name_bucket: is_negated, may_name_objects: is_negated, ..Self::any() };
         for text in texts(name, json, Scalars::TextOnly)? {
             let bad = || PolicyError::Resource { text: text.clone() };
+            if language == Language::Ram {
+                resources.of_ram.extend(RamResource::parse(&text, attached).ok_or_else(bad)?);
+                continue;
+            }
             let arn = match attached {
                 Attached::ToIdentity if text == "*" || text.starts_with("arn:") => text.clone(),
                 Attached::ToIdentity | Attached::ToRole => return Err(bad()),
@@ -66,7 +79,8 @@ impl Resources {
             (true, true) => pattern.matches_all_with(arn, keys),
             (true, false) => pattern.may_match_some_with(arn),
         };
-        let is_named = self.patterns.iter().any(|pattern| arns.any(|arn| names(pattern, arn)));
+        let is_named = self.patterns.iter().any(|pattern| arns.any(|arn| names(pattern, arn)))
+            || self.of_ram.iter().any(|it| it.fits_owner(keys.principal, arns) && names(&it.pattern, arns.short));
         is_named != self.is_negated
     }
 

@@ -6,6 +6,7 @@ use super::elements::{Elements, Negatable, Scalars, texts, wrong_type};
 use super::json::Json;
 use super::policy::{Attached, Language};
 use super::principals::{PrincipalMatch, Principals};
+use super::ram;
 use super::resources::Resources;
 use crate::Principal;
 use crate::action::{Action, ActionScope, ActionSet};
@@ -29,6 +30,8 @@ pub(crate) struct Statement {
     replicating: ActionSet,
     /// `None` in a user's policy, because such a policy always applies to that user.
     pub(crate) principals: Option<Principals>,
+    /// In RAM, a `Deny` for `*` without conditions leaves out the account that owns the bucket.
+    spares_owner: bool,
     pub(crate) resources: Resources,
     pub(crate) conditions: Vec<Condition>,
 }
@@ -37,6 +40,7 @@ pub(crate) struct Statement {
 #[derive(Clone, Copy)]
 pub(crate) struct AccessRequest<'a> {
     pub(crate) principal: &'a Principal,
+    pub(crate) is_bucket_owner: bool,
     pub(crate) action: Action,
     pub(crate) arns: AcceptedArns<'a>,
     pub(crate) keys: Keys<'a>,
@@ -63,7 +67,7 @@ impl Statement {
             "Deny" => Effect::Deny,
             other => return Err(PolicyError::Effect { text: other.to_owned() }),
         };
-        let principals = parse_principals(&mut elements, attached, effect)?;
+        let principals = parse_principals(&mut elements, attached, effect, language)?;
         let action = elements.take_either("Action", "NotAction")?.ok_or_else(|| missing("Action"))?;
         let resources = if matches!(attached, Attached::ToRole) {
             Resources::any()
@@ -71,7 +75,10 @@ impl Statement {
             let resource = elements.take_either("Resource", "NotResource")?.ok_or_else(|| missing("Resource"))?;
             Resources::parse(resource, attached, language)?
         };
-        let Actions { covered: actions, replicating } = actions::parse(action, effect, attached, &resources)?;
+        let Actions { covered: actions, replicating } = match language {
+            Language::Ram => ram::actions(action, effect, attached)?,
+            Language::Of2008 | Language::Of2012 => actions::parse(action, effect, attached, &resources)?,
+        };
         let conditions = match elements.take("Condition") {
             None => Vec::new(),
             Some(json) => parse_conditions(json, language)?,
@@ -86,7 +93,11 @@ impl Statement {
         {
             return Err(PolicyError::ConditionKey { text: condition.key.to_string() });
         }
-        Ok(Self { sid, effect, actions, replicating, principals, resources, conditions })
+        let spares_owner = language == Language::Ram
+            && effect == Effect::Deny
+            && conditions.is_empty()
+            && principals.as_ref().is_some_and(Principals::name_only_everyone);
+        Ok(Self { sid, effect, actions, replicating, principals, spares_owner, resources, conditions })
     }
 
     /// Returns whether this statement forbids replication into the bucket. See [`crate::denies_trusted_source`].
@@ -98,6 +109,9 @@ impl Statement {
 
     /// Returns whether the statement applies to the request. Does not check the action: `Policy::find` has done that.
     pub(super) fn applies(&self, request: &AccessRequest<'_>) -> Applies {
+        if self.spares_owner && request.is_bucket_owner {
+            return Applies::No;
+        }
         let principal_match = match &self.principals {
             None => PrincipalMatch::Directly,
             Some(principals) => match principals.principal_match(request.principal) {
@@ -126,6 +140,7 @@ fn parse_principals(
     elements: &mut Elements,
     attached: Attached<'_>,
     effect: Effect,
+    language: Language,
 ) -> Result<Option<Principals>, PolicyError> {
     match (elements.take_either("Principal", "NotPrincipal")?, attached) {
         (None, Attached::ToIdentity) => Ok(None),
@@ -134,7 +149,7 @@ fn parse_principals(
         (Some(Negatable { is_negated: true, .. }), _) if effect == Effect::Allow => {
             Err(PolicyError::NotPrincipalWithAllow)
         }
-        (Some(principal), _) => Principals::parse(principal).map(Some),
+        (Some(principal), _) => Principals::parse(principal, language).map(Some),
     }
 }
 
@@ -146,6 +161,10 @@ fn parse_conditions(json: Json, language: Language) -> Result<Vec<Condition>, Po
         let operator = Operator::parse(&name).ok_or(PolicyError::Operator { text: name })?;
         for (text, json) in keys {
             let values = texts(&text, json, Scalars::Any)?;
+            if language == Language::Ram {
+                conditions.push(ram::condition(operator, text, values)?);
+                continue;
+            }
             let key = ConditionKey::parse(&text).ok_or(PolicyError::ConditionKey { text })?;
             conditions.push(Condition::new(operator, key, &values, language.has_variables())?);
         }

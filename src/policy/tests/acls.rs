@@ -344,7 +344,7 @@ fn unknown_fields_are_kept_and_unknown_grants_are_refused() {
     let acl = Acl::decode(newer.clone()).expect("a newer ACL");
     assert_eq!((acl.grants.len(), acl.encode()), (0, newer));
     // An unknown permission or group must not be mistaken for a known one.
-    for unknown in [&b"\x0a\x06\x0a\x02\x10\x01\x10\x06"[..], b"\x0a\x04\x0a\x02\x10\x04", b"\x0a\x02\x18\x01"] {
+    for unknown in [&b"\x0a\x06\x0a\x02\x10\x01\x10\x06"[..], b"\x0a\x04\x0a\x02\x10\x05", b"\x0a\x02\x18\x01"] {
         assert!(matches!(Acl::decode(Bytes::copy_from_slice(unknown)), Err(FieldError::OutOfRange | FieldError::Form)));
     }
 }
@@ -367,5 +367,5 @@ fn the_acl_format_page_documents_every_field() {
         assert!(page.contains(&format!("| {tag} | `{name}` |")), "not documented: {line}");
         rows += 1;
     }
-    assert_eq!(rows, 13);
+    assert_eq!(rows, 14);
 }

@@ -6,6 +6,7 @@ mod decisions;
 mod documents;
 mod examples;
 mod naive;
+mod oss;
 mod properties;
 mod public_access;
 mod services;

@@ -18,7 +18,7 @@ use cairn_model::SecretOwner;
 use cairn_model::buckets::{Bucket, Moment, QualifiedName};
 use cairn_model::failover::is_copy;
 use cairn_model::identity::documents::{
-    CARRIED_KINDS, kept_policy_needs_format_2, policy_needs_format_2, user_needs_format_2,
+    CARRIED_KINDS, acl_needs_format_2, kept_policy_needs_format_2, policy_needs_format_2, user_needs_format_2,
 };
 use cairn_model::kms::KeySettings;
 use cairn_model::limits::BUCKETS_PER_QUERY;
@@ -90,6 +90,7 @@ impl Image {
             || self.users.values().any(user_needs_format_2)
             || self.keys.values().any(|key| key.row.service.is_some())
             || self.policies.values().any(|document| policy_needs_format_2(document))
+            || self.buckets.values().filter_map(|bucket| bucket.settings.acl.as_ref()).any(acl_needs_format_2)
             || self
                 .buckets
                 .values()

@@ -58,6 +58,7 @@ pub(super) async fn put_in_parts(bucket: &Bucket, name: &str, bodies: &[Vec<u8>]
         expected_size: None,
         expected_checksum: None,
         lock: None,
+        acl: None,
         original: None,
     };
     let found = objects.upload_parts(view, &complete.key, upload).await.unwrap();

@@ -1,12 +1,14 @@
 //! The ACL that a request asks for: the name of a predefined ("canned") ACL such as `public-read`, grants in the
 //! `x-amz-grant-*` headers, or a document.
 
-use cairn_types::s3::{CannedAcl, Group, Permission};
+use cairn_types::s3::{CannedAcl, Group, OssAcl, Permission};
 
 use super::AccessControlPolicy;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::RequestHeaders;
 use crate::limits::ACL_GRANTS_MAX;
+use crate::oss;
 
 /// The ACL in the headers of a request.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -18,16 +20,51 @@ pub enum RequestedAcl {
     Canned(CannedAcl),
     /// `x-amz-grant-*`.
     Grants(Vec<RequestedGrant>),
+    /// `x-oss-acl` or `x-oss-object-acl`.
+    Oss(OssAcl),
 }
 
 impl RequestedAcl {
-    /// Reads the headers.
+    /// Reads the ACL of a new bucket.
+    pub(crate) fn of_new_bucket(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
+        match headers.dialect() {
+            Dialect::S3 => Self::of_headers(headers),
+            Dialect::Oss => Ok(oss::acl::BUCKET_ACL.optional(headers)?.map_or(Self::Unspecified, Self::Oss)),
+        }
+    }
+
+    /// Reads the ACL of a new object. OSS's `default` is the same as no ACL.
+    pub(crate) fn of_new_object(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
+        if headers.dialect() == Dialect::S3 {
+            return Self::of_headers(headers);
+        }
+        let named = oss::acl::OBJECT_ACL.optional(headers)?;
+        Ok(named.filter(|named| *named != OssAcl::Default).map_or(Self::Unspecified, Self::Oss))
+    }
+
+    /// Reads the ACL of `CompleteMultipartUpload`. S3 takes an ACL only when an upload begins.
+    pub(crate) fn of_completion(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
+        match headers.dialect() {
+            Dialect::S3 => Ok(Self::Unspecified),
+            Dialect::Oss => Self::of_new_object(headers),
+        }
+    }
+
+    /// Reads the headers of `PUT ?acl`. OSS has no documents for ACLs, and so requires its header.
+    pub(crate) fn of_change(headers: &RequestHeaders<'_>, in_oss: &oss::acl::AclHeader) -> Result<Self, S3Error> {
+        match headers.dialect() {
+            Dialect::S3 => Self::of_headers(headers),
+            Dialect::Oss => in_oss.required(headers).map(Self::Oss),
+        }
+    }
+
+    /// Reads the headers of S3.
     ///
     /// # Errors
     ///
     /// `InvalidRequest` for a canned ACL together with grants; `InvalidArgument` for malformed values;
     /// `MalformedACLError` for more than [`ACL_GRANTS_MAX`] grants.
-    pub(crate) fn of_headers(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
+    pub(super) fn of_headers(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         let canned = headers.text("x-amz-acl")?.map(parse_canned).transpose()?;
         let mut grants = Vec::new();
         for permission in Permission::ALL {
@@ -63,6 +100,7 @@ pub enum ReplacementAcl {
     Grants(Vec<RequestedGrant>),
     /// A document, which also names the owner.
     Policy(AccessControlPolicy),
+    Oss(OssAcl),
 }
 
 impl ReplacementAcl {
@@ -82,6 +120,7 @@ impl ReplacementAcl {
             _ if !body.is_empty() => Err(S3ErrorCode::UnexpectedContent.into()),
             RequestedAcl::Canned(canned) => Ok(Self::Canned(canned)),
             RequestedAcl::Grants(grants) => Ok(Self::Grants(grants)),
+            RequestedAcl::Oss(named) => Ok(Self::Oss(named)),
         }
     }
 }
@@ -140,6 +179,8 @@ fn grantee(kind: &str, value: &str) -> Option<Result<RequestedGrantee, S3Error>>
     match () {
         () if is("id") => Some(Ok(RequestedGrantee::Canonical(value.to_owned()))),
         () if is("emailAddress") => Some(Ok(RequestedGrantee::Email(value.to_owned()))),
+        // Only a document may name this group. A header would slip past policies that deny S3's public groups by URI.
+        () if is("uri") && value == Group::OssUsers.uri() => None,
         () if is("uri") => Some(RequestedGrantee::group(value)),
         () => None,
     }

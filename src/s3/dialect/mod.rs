@@ -9,6 +9,7 @@
 //! signature does not cover `x-amz-*` headers, so nothing reads them in an OSS request.
 
 mod answer;
+mod conditions;
 mod detect;
 mod errors;
 pub(crate) mod names;

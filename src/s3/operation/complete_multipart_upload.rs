@@ -6,6 +6,7 @@ use cairn_types::{BucketName, ObjectKey, UploadId, VersionId};
 use super::arguments::RequestParameters;
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::acl::RequestedAcl;
 use crate::checksum::{ChecksumValue, ExpectedChecksum, ObjectChecksum, parse_checksum_type};
 use crate::condition::read_precondition;
 use crate::encryption::{RequestedEncryption, ShownEncryption};
@@ -32,6 +33,8 @@ pub struct CompleteMultipartUpload {
     pub checksum_type: Option<ChecksumType>,
     /// Expected size of the object in bytes.
     pub object_size: Option<u64>,
+    /// Replaces the ACL that the upload was begun with.
+    pub acl: RequestedAcl,
     /// The upload's encryption settings, if the client sends them again with this request.
     pub encryption: RequestedEncryption,
 }
@@ -61,6 +64,7 @@ impl S3Operation for CompleteMultipartUpload {
             checksum: ObjectChecksum::sent_with_complete(request.headers.all())?,
             checksum_type: kind.map(parse_checksum_type).transpose()?,
             object_size: size.transpose()?,
+            acl: RequestedAcl::of_completion(request.headers)?,
             encryption: RequestedEncryption::of_headers(request.headers),
         })
     }

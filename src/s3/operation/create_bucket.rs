@@ -40,7 +40,7 @@ impl S3Operation for CreateBucket {
         Ok(Self {
             bucket,
             object_ownership: ownership.map(parse_ownership_header).transpose()?,
-            acl: RequestedAcl::of_headers(request.headers)?,
+            acl: RequestedAcl::of_new_bucket(request.headers)?,
             object_lock: object_lock(request)?,
         })
     }

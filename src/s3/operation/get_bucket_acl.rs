@@ -6,12 +6,13 @@ use super::arguments::RequestParameters;
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::error::S3Error;
-use crate::response::AccessControlOutput;
+use crate::oss::acl::{AclForm, ShownAcl};
 
 /// Reads the ACL of a bucket.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GetBucketAcl {
     pub bucket: BucketName,
+    pub form: AclForm,
 }
 
 impl S3Operation for GetBucketAcl {
@@ -21,10 +22,10 @@ impl S3Operation for GetBucketAcl {
     const IS_WRITE: bool = false;
 
     type Resource = BucketName;
-    type Output = AccessControlOutput;
+    type Output = ShownAcl;
 
-    fn parse(_: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
-        Ok(Self { bucket })
+    fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
+        Ok(Self { bucket, form: AclForm::of(request.dialect()) })
     }
 
     fn bucket(&self) -> Option<&BucketName> {

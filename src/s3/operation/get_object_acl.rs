@@ -6,12 +6,14 @@ use super::arguments::{ObjectTarget, RequestParameters};
 use super::routing::{GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::error::S3Error;
-use crate::response::{AccessControlOutput, IntoResponse, Response};
+use crate::oss::acl::{AclForm, ShownAcl};
+use crate::response::{IntoResponse, Response};
 
 /// Reads the ACL of a version.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GetObjectAcl {
     pub object: ObjectTarget,
+    pub form: AclForm,
 }
 
 impl S3Operation for GetObjectAcl {
@@ -24,7 +26,7 @@ impl S3Operation for GetObjectAcl {
     type Output = GetObjectAclOutput;
 
     fn parse(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
-        Ok(Self { object: ObjectTarget::parse(request, name)? })
+        Ok(Self { object: ObjectTarget::parse(request, name)?, form: AclForm::of(request.dialect()) })
     }
 
     fn bucket(&self) -> Option<&BucketName> {
@@ -46,7 +48,7 @@ impl S3Operation for GetObjectAcl {
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct GetObjectAclOutput {
-    pub acl: AccessControlOutput,
+    pub acl: ShownAcl,
     /// `None` in a bucket without versioning.
     pub version_id: Option<VersionId>,
 }

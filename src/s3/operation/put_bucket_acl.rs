@@ -8,6 +8,7 @@ use super::{BodyKind, OperationName, S3Operation};
 use crate::acl::RequestedAcl;
 use crate::error::S3Error;
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
+use crate::oss::acl::BUCKET_ACL;
 use crate::response::EmptyOk;
 
 /// Replaces the ACL of a bucket. The new ACL is in the body or in the headers ([`crate::acl::ReplacementAcl`]).
@@ -29,7 +30,7 @@ impl S3Operation for PutBucketAcl {
     type Output = EmptyOk;
 
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
-        let acl = RequestedAcl::of_headers(request.headers)?;
+        let acl = RequestedAcl::of_change(request.headers, &BUCKET_ACL)?;
         Ok(Self { bucket, acl, checksums: DocumentChecksums::parse(request)? })
     }
 

@@ -9,6 +9,7 @@ use super::{BodyKind, OperationName, S3Operation};
 use crate::acl::RequestedAcl;
 use crate::error::S3Error;
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
+use crate::oss::acl::OBJECT_ACL;
 use crate::response::{IntoResponse, Response};
 
 /// Replaces the ACL of a version. The new ACL is in the body or in the headers ([`crate::acl::ReplacementAcl`]).
@@ -31,7 +32,7 @@ impl S3Operation for PutObjectAcl {
 
     fn parse(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
         let object = ObjectTarget::parse(request, name)?;
-        let acl = RequestedAcl::of_headers(request.headers)?;
+        let acl = RequestedAcl::of_change(request.headers, &OBJECT_ACL)?;
         Ok(Self { object, acl, checksums: DocumentChecksums::parse(request)? })
     }
 

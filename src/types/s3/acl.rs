@@ -51,7 +51,7 @@ impl Permission {
 }
 
 record_enum! {
-    /// A predefined group of S3.
+    /// A predefined group.
     pub enum Group {
         /// Everybody, with or without an account.
         1 => AllUsers,
@@ -59,11 +59,14 @@ record_enum! {
         2 => AuthenticatedUsers,
         /// The service that delivers access logs.
         3 => LogDelivery,
+        /// Everybody, with the meaning that OSS gives to permissions: they open objects, and never a listing. Needs
+        /// format 2.
+        4 => OssUsers,
     }
 }
 
 impl Group {
-    const ALL: [Self; 3] = [Self::AllUsers, Self::AuthenticatedUsers, Self::LogDelivery];
+    const ALL: [Self; 4] = [Self::AllUsers, Self::AuthenticatedUsers, Self::LogDelivery, Self::OssUsers];
 
     /// Returns the URI that stands for the group in XML.
     pub fn uri(self) -> &'static str {
@@ -71,6 +74,8 @@ impl Group {
             Self::AllUsers => "http://acs.amazonaws.com/groups/global/AllUsers",
             Self::AuthenticatedUsers => "http://acs.amazonaws.com/groups/global/AuthenticatedUsers",
             Self::LogDelivery => "http://acs.amazonaws.com/groups/s3/LogDelivery",
+            // Tools that search for public buckets recognise the end of the URI.
+            Self::OssUsers => "urn:cairn:oss:groups/global/AllUsers",
         }
     }
 
@@ -82,7 +87,7 @@ impl Group {
     /// Returns whether a grant to this group counts as public access.
     pub fn is_public(self) -> bool {
         match self {
-            Self::AllUsers | Self::AuthenticatedUsers => true,
+            Self::AllUsers | Self::AuthenticatedUsers | Self::OssUsers => true,
             Self::LogDelivery => false,
         }
     }
@@ -166,5 +171,39 @@ impl CannedAcl {
     /// Inverse of [`Self::as_str`].
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|known| known.as_str() == name)
+    }
+}
+
+/// An ACL of OSS, as named in `x-oss-acl` and `x-oss-object-acl`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum OssAcl {
+    /// The object has no ACL of its own, and follows its bucket.
+    Default,
+    Private,
+    /// Everybody may read the objects.
+    PublicRead,
+    /// Everybody may read, write and delete the objects.
+    PublicReadWrite,
+}
+
+impl OssAcl {
+    pub const ALL: [Self; 4] = [Self::Default, Self::Private, Self::PublicRead, Self::PublicReadWrite];
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Default => "default",
+            Self::Private => "private",
+            Self::PublicRead => "public-read",
+            Self::PublicReadWrite => "public-read-write",
+        }
+    }
+
+    /// Inverse of [`Self::as_str`].
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|known| known.as_str() == name)
+    }
+
+    pub fn is_public(self) -> bool {
+        matches!(self, Self::PublicRead | Self::PublicReadWrite)
     }
 }

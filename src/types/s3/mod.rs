@@ -15,7 +15,7 @@ mod object;
 pub mod select;
 mod storage_class;
 
-pub use acl::{CannedAcl, Grant, Grantee, Group, Permission};
+pub use acl::{CannedAcl, Grant, Grantee, Group, OssAcl, Permission};
 pub use bucket::{ObjectOwnership, PublicAccessBlock};
 pub use checksum::{ChecksumAlgorithm, ChecksumType};
 pub use object::{ETag, ETagKind, Precondition, Retention, RetentionMode, StandardHeaders, VersionSelector};

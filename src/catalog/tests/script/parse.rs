@@ -331,6 +331,7 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             expected_size: words.number("expect"),
             checked: words.checked(),
             lock: words.new_lock(),
+            acl: words.has("acl").then(|| words.bytes("acl")),
             original: words.number("original").map(|number| support::upload(number as u8)),
             ..Default::default()
         })),

@@ -109,6 +109,11 @@ impl AuthorisedBucket<BeforeServing> {
         }
     }
 
+    /// Returns whether the last access check has found an object whose own ACL is OSS's `public-read-write`.
+    pub(crate) fn writes_open_object(&self) -> bool {
+        self.object_check.read.iter().any(|(_, state)| state.is_open_for_writing())
+    }
+
     /// Reads the latest version of an object whose attributes a new version will inherit. The shard refuses the next
     /// command if they have changed.
     ///

@@ -6,7 +6,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::{AuthorisedBucket, ObjectCheck};
 use crate::access::right::{Right, ServedIn};
-use crate::access::ruling::{TargetState, decide_right, require_allowed};
+use crate::access::ruling::{TargetState, decide_right, is_allowed_on_open_object, require_allowed};
 
 impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// Makes the checks that need only the bucket. Returns the undecided rights, which need the object or upload.
@@ -27,7 +27,11 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         let undecided = self.check_bucket_rights()?;
         if self.served_in == ServedIn::WritingRegion {
             let gateway = &self.exchange.gateway;
-            require_writable(gateway.model(), gateway.other_regions(), &self.bucket).await?;
+            if let Err(elsewhere) = require_writable(gateway.model(), gateway.other_regions(), &self.bucket).await {
+                // A caller whose only chance is an object with `public-read-write` gets no advice to try again.
+                let is_stranger = undecided.iter().any(|right| self.needs_open_object(right));
+                return Err(if is_stranger { S3ErrorCode::AccessDenied.into() } else { elsewhere });
+            }
         }
         Ok(undecided)
     }
@@ -62,10 +66,18 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
                 Decision::Deny(Denied::NoGrant) if is_initiators_right(right) && self.is_authenticated() => {
                     undecided.push(right.clone());
                 }
+                Decision::Deny(_) if is_allowed_on_open_object(&self.exchange, &self.bucket, right) => {
+                    undecided.push(right.clone())
+                }
                 decision @ (Decision::Allow(_) | Decision::Deny(_)) => require_allowed(decision)?,
             }
         }
         Ok(undecided)
+    }
+
+    fn needs_open_object(&self, right: &Right) -> bool {
+        matches!(decide_right(&self.exchange, &self.bucket, right, &TargetState::Unread), Decision::Deny(_))
+            && is_allowed_on_open_object(&self.exchange, &self.bucket, right)
     }
 
     fn is_authenticated(&self) -> bool {

@@ -13,6 +13,7 @@ use cairn_objects::{OpenVersion, ReadRequest};
 use cairn_policy::Action;
 use cairn_s3::operation::ObjectTarget;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::s3::Permission;
 use cairn_types::{ObjectKey, VersionId};
 use futures::future::BoxFuture;
 
@@ -223,10 +224,22 @@ impl AuthorisedBucket<WhenFound> {
 
     /// Checks that the caller is allowed to learn that the object `key` is missing. The caller needs the right to list
     /// that key, because a listing would reveal the same fact.
+    ///
+    /// In OSS the right to read is enough. So it is enough here if the caller's rights are written in the terms of OSS.
     fn check_may_learn_absence(&self, key: &ObjectKey) -> Result<(), S3Error> {
+        if self.has_oss_rules() && self.check_object_rights(&TargetState::private_to(&self.bucket.access.owner)).is_ok()
+        {
+            return Ok(());
+        }
         self.refuse_if_explicitly_denied()?;
         let list = Right { action: Action::ListBucket, target: RightTarget::Listing(key.clone()) };
         self.check_rights(&[list], &TargetState::Absent)
+    }
+
+    fn has_oss_rules(&self) -> bool {
+        let (access, caller) = (&self.bucket.access, self.exchange.caller.permissions());
+        let mut policies = caller.policies.iter().chain(caller.ceilings.iter().flat_map(|ceiling| &ceiling.policies));
+        access.opens_objects(Permission::Read) || access.has_ram_policy() || policies.any(|policy| policy.is_ram())
     }
 
     /// Refuses a request for a missing object only if a policy has a `Deny` for it.

@@ -65,6 +65,8 @@ fn asked_for(action: Action, request: &RequestFacts, key: &str) -> Values<'stati
         request,
         user_tags: &tags,
         token: None,
+        access_key: None,
+        has_versions: false,
         caller_namespace: Namespace::parse("team").expect("a namespace"),
         caller_account: Some(AccountId { number: 7 }),
         region: "eu-1",

@@ -127,7 +127,8 @@ impl EncryptedCopy {
 
     async fn publish(&self, command: &CompleteParts) -> Result<Completed, CallFailure> {
         let (objects, view) = (self.bucket.objects(), self.bucket.view());
-        let command = CompleteParts { lock: lock_to_publish(&self.bucket, &self.original)?, ..command.clone() };
+        let command =
+            CompleteParts { lock: lock_to_publish(&self.bucket, &self.original, command)?, ..command.clone() };
         let parts = objects.upload_parts(&view, &command.key, command.upload).await?;
         let parts = parts.unlocked(Some(self.encryption.key.clone()));
         let parts = parts.map_err(|error| log_and_convert(&ObjectError::Sealed(error)))?;

@@ -41,6 +41,13 @@ pub(crate) async fn change(
     document: &[u8],
 ) -> Result<Change, S3Error> {
     let (kept, policy) = check_bucket_policy(exchange.gateway.model(), authorised.access(), document).await?;
+    if policy.tests_address_without_vpc() {
+        let bucket = authorised.name().as_str();
+        tracing::warn!(
+            bucket,
+            "a bucket's policy tests acs:SourceIp without acs:SourceVpc; it works here, but OSS refuses it"
+        );
+    }
     if !put.may_lock_out_self && authorised.locks_out(Arc::new(policy)) {
         return Err(S3Error::with_message(
             S3ErrorCode::AccessDenied,

@@ -80,7 +80,7 @@ impl Identities {
         let (token, secret) = self.0.token_key.open(id, text)?;
         let policy = (!token.policy.is_empty()).then(|| compile(token.policy.as_bytes())).transpose().ok()?;
         let subject = subject_of(&token);
-        Some((Arc::new(Session { token, secret, policy }), subject))
+        Some((Arc::new(Session { access_key: id.to_owned(), token, secret, policy }), subject))
     }
 }
 

@@ -114,6 +114,7 @@ impl Client<'_> {
             expected_size: None,
             expected_checksum: None,
             lock: None,
+            acl: None,
             original: None,
         };
         let found = objects.upload_parts(view, &complete.key, upload).await?;

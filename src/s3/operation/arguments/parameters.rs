@@ -144,7 +144,7 @@ pub struct ObjectSettings {
 impl ObjectSettings {
     pub(crate) fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
         Ok(Self {
-            acl: RequestedAcl::of_headers(request.headers)?,
+            acl: RequestedAcl::of_new_object(request.headers)?,
             storage_class: read_storage_class(request.headers)?,
             website_redirect: WebsiteRedirect::of_headers(request.headers)?,
             encryption: RequestedEncryption::of_headers(request.headers),

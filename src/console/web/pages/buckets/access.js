@@ -28,12 +28,14 @@ const OWNERS = {
   BucketOwnerPreferred: "The bucket's owner, if the upload agrees",
   BucketOwnerEnforced: "Always the bucket's owner; ACLs are off",
 };
+const OSS_GROUP = "urn:cairn:oss:groups/global/AllUsers";
 /** @type {Choices} */
 const GRANTEES = {
   "": "One account",
   "http://acs.amazonaws.com/groups/global/AllUsers": "Everybody",
   "http://acs.amazonaws.com/groups/global/AuthenticatedUsers": "Every account",
   "http://acs.amazonaws.com/groups/s3/LogDelivery": "Log delivery",
+  [OSS_GROUP]: "Everybody (as in OSS)",
 };
 /** @type {Choices} */
 const PERMISSIONS = {
@@ -43,6 +45,19 @@ const PERMISSIONS = {
   WRITE_ACP: "change the ACL",
   FULL_CONTROL: "list and write objects, and change the ACL",
 };
+/** @type {Choices} */
+const OSS_PERMISSIONS = {
+  READ: "read objects that have no ACL",
+  WRITE: "write and delete objects that have no ACL",
+};
+
+/**
+ * @param {string} group
+ * @param {string} right
+ */
+function effectOf(group, right) {
+  return (group === OSS_GROUP ? OSS_PERMISSIONS : PERMISSIONS)[right] ?? right;
+}
 
 /** @type {import("./editor.js").Section} */
 export const exposure = {
@@ -102,10 +117,8 @@ export const acl = documentSection({
   risks: (document) =>
     search(document, "Grant").map((grant) => {
       const [[group = ""], [right]] = [search(grant, "URI"), search(grant, "Permission")];
-      return (
-        PUBLIC_GROUP.test(group) &&
-        `This makes the bucket public. ${GRANTEES[group]} may ${PERMISSIONS[right] ?? right}.`
-      );
+      const effect = effectOf(group, right);
+      return PUBLIC_GROUP.test(group) && `This makes the bucket public. ${GRANTEES[group]} may ${effect}.`;
     }),
   show: xmlRules({
     noun: "grant",
@@ -128,7 +141,7 @@ export const acl = documentSection({
     ],
     describe: (grant) => ({
       name: text(grant, "Grantee/DisplayName") || text(grant, "Grantee/ID") || GRANTEES[text(grant, "Grantee/URI")],
-      words: `May ${PERMISSIONS[text(grant, "Permission")]}.`,
+      words: `May ${effectOf(text(grant, "Grantee/URI"), text(grant, "Permission"))}.`,
     }),
   }),
 });
