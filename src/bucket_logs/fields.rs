@@ -14,7 +14,7 @@ const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Au
 /// A query parameter holds a secret if its name has one of these parts.
 const SECRET_NAMES: [&str; 5] = ["signature", "token", "customer-key", "password", "authorization"];
 /// Inside a key or a value, only the secrets of presigned URLs count, because `token=ETH/` is an ordinary folder.
-const PRESIGNED_NAME_ENDS: [&str; 3] = ["x-amz-signature", "-security-token", "-customer-key"];
+const PRESIGNED_NAME_ENDS: [&str; 4] = ["x-amz-signature", "x-oss-signature", "security-token", "-customer-key"];
 
 /// A line that is being appended to a text. An empty or absent field becomes `-`.
 pub(crate) struct Line<'a>(&'a mut String);
@@ -185,6 +185,8 @@ mod tests {
             "/login?next=%2Fk%3Fa%3D1%26X-Amz-Signature%3D",
             "/k%253Fa%253d1%2526X-Amz-Security-Token%253d",
             "/k?a=1%26Signature=",
+            "/k%3Fx-oss-signature%3D",
+            "/k%3Fsecurity-token%3D",
             r"/k?a=1\u0026Signature=",
             r"/k?a\u003d1\u0026Signature\u003d",
         ] {

@@ -113,7 +113,7 @@ fn is_unread_in_oss(name: &str) -> bool {
         || ((name.starts_with("x-") || name.starts_with("X-")) && !oss_names::is_oss(name))
 }
 
-fn is_known_in_oss(name: &str) -> bool {
+pub(crate) fn is_known_in_oss(name: &str) -> bool {
     oss_names::is_oss(name)
         || has(oss_names::PARAMETERS, name)
         || oss_names::all_sub_resources().any(|known| known == name)

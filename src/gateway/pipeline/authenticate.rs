@@ -1,6 +1,7 @@
 //! Finds out who sent a request, and verifies the signature.
 
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, PostPolicyFields, Service, SignatureFacts};
+use cairn_s3::dialect::Dialect;
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 
@@ -25,11 +26,16 @@ pub(super) async fn authenticate(
     let now = gateway.context().clock.wall();
     let context = ClaimContext { service, addressing: &gateway.settings().addressing, now };
     let sender = verify_claim(gateway, Claim::parse(head, &gateway.settings().auth, &context)?).await?;
-    // Version 2 signs the bucket's name, but not the host. The signer meant a bucket of the signer's own namespace.
+    // Version 2 and OSS sign the bucket's name, but not the host. The signer meant a bucket of the signer's own
+    // namespace.
     if head.hosted_bucket().is_some_and(|hosted| hosted.namespace != sender.caller.namespace())
-        && sender.signature.is_some_and(|facts| matches!(facts.scheme, AuthScheme::HeaderV2 | AuthScheme::QueryV2))
+        && let Some(facts) = sender.signature
+        && (head.dialect == Dialect::Oss || matches!(facts.scheme, AuthScheme::HeaderV2 | AuthScheme::QueryV2))
     {
-        let message = "This host leads to a bucket of another namespace. Use Signature Version 4.";
+        let message = match head.dialect {
+            Dialect::S3 => "This host leads to a bucket of another namespace. Use Signature Version 4.",
+            Dialect::Oss => "This host leads to a bucket of another namespace. Put namespace:bucket into the path.",
+        };
         return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
     }
     Ok(sender)

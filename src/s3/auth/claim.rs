@@ -4,6 +4,7 @@ use cairn_types::UnixMillis;
 use http::HeaderMap;
 
 use super::mechanism::Mechanism;
+use super::oss::{self, OssProof};
 use super::query_parameters::QueryParameters;
 use super::v2::V2Proof;
 use super::v4_proof::V4Proof;
@@ -11,6 +12,7 @@ use super::{
     AuthSettings, ClaimContext, PostPolicyFields, SecretKey, SigningKeyCache, header_v4, post_policy, query_v4,
     refusal, v2,
 };
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::payload::{BodyProof, PayloadMode};
@@ -23,7 +25,7 @@ pub enum Claim {
 }
 
 pub struct AnonymousClaim {
-    body: BodyProof,
+    pub(super) body: BodyProof,
 }
 
 /// A request that names an access key. Holds everything needed to verify the signature except the secret key.
@@ -39,6 +41,7 @@ pub struct SignedClaim {
 pub(super) enum Proof {
     V4(V4Proof),
     V2(V2Proof),
+    Oss(OssProof),
 }
 
 impl Claim {
@@ -54,6 +57,9 @@ impl Claim {
     /// `SignatureDoesNotMatch` if a signed header is missing, or if SigV2 does not cover a parameter.
     pub fn parse(head: &RequestHead<'_>, settings: &AuthSettings, context: &ClaimContext<'_>) -> Result<Self, S3Error> {
         let query = QueryParameters::parse(head.query)?;
+        if head.dialect == Dialect::Oss {
+            return oss::parse(head, &query, settings, context);
+        }
         let signed = match Mechanism::of(head, &query)? {
             Mechanism::None => return AnonymousClaim::parse(head.headers, &query).map(Self::Anonymous),
             Mechanism::HeaderV4(components) => header_v4::parse(head, &query, components, settings, context),
@@ -131,6 +137,10 @@ impl SignedClaim {
                 let chain = keys.checked(&self.access_key, &scope, secret, |key| proof.verify(key))?;
                 BodyProof::with_chain(self.unsigned_hash.map_or(self.facts.payload, PayloadMode::Signed), chain)
             }
+            Proof::Oss(proof) => {
+                proof.verify(&self.access_key, secret, keys)?;
+                BodyProof::without_key(self.facts.payload).expect("OSS has no signed chunks")
+            }
             Proof::V2(proof) => {
                 proof.verify(secret)?;
                 // `without_key` fails only for signed chunks, which `v2.rs` has already refused.
@@ -141,7 +151,7 @@ impl SignedClaim {
     }
 }
 
-/// Where a request carries its signature, and the version of the signature.
+/// Where a request carries its signature, and the version of the signature. OSS's V1 counts as version 2.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AuthScheme {
     /// Version 4 in the `Authorization` header.

@@ -3,7 +3,8 @@
 use http::header::AUTHORIZATION;
 
 use super::query_parameters::QueryParameters;
-use super::{canonical, header_v4, query_v4, refusal, v2};
+use super::{canonical, header_v4, oss, query_v4, refusal, v2};
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
@@ -61,6 +62,9 @@ impl<'a> Mechanism<'a> {
 /// Returns the access key that a request names, without checking the signature.
 pub fn claimed_access_key(head: &RequestHead<'_>) -> Option<String> {
     let query = QueryParameters::parse(head.query).ok()?;
+    if head.dialect == Dialect::Oss {
+        return oss::claimed_access_key(head, &query);
+    }
     match Mechanism::of(head, &query).ok()? {
         Mechanism::None => None,
         Mechanism::HeaderV4(components) => header_v4::claimed_access_key(components),
@@ -72,7 +76,11 @@ pub fn claimed_access_key(head: &RequestHead<'_>) -> Option<String> {
 
 /// Returns the session token of a request, without verifying anything.
 pub fn claimed_session_token(head: &RequestHead<'_>) -> Option<String> {
-    query_v4::session_token(head.headers, &QueryParameters::parse(head.query).ok()?).ok()?
+    let query = QueryParameters::parse(head.query).ok()?;
+    match head.dialect {
+        Dialect::S3 => query_v4::session_token(head.headers, &query).ok()?,
+        Dialect::Oss => oss::session_token(head.headers, &query).ok()?,
+    }
 }
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ mod date;
 mod encoding;
 mod header_v4;
 mod mechanism;
+mod oss;
 mod post_policy;
 mod query_parameters;
 mod query_v4;

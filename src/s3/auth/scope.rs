@@ -1,5 +1,8 @@
 //! The credential scope of a SigV4 signature: the day, the region and the service for which it was made.
 
+/// Ends the scope of OSS's signature V4, in place of `aws4_request`.
+pub(super) const OSS_TERMINATOR: &str = "aliyun_v4_request";
+
 /// A string of the form `YYYYMMDD/region/service/aws4_request`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Scope(String);
@@ -15,15 +18,20 @@ impl Credential {
     /// Reads `access-key/YYYYMMDD/region/service/aws4_request` from right to left, because an access key may contain a
     /// slash. `None` if a piece is missing or of the wrong form.
     pub(super) fn parse(text: &str) -> Option<Self> {
+        Self::ending_with(text, "aws4_request")
+    }
+
+    /// Like [`Credential::parse`], but the last piece must be `expected`.
+    pub(super) fn ending_with(text: &str, expected: &'static str) -> Option<Self> {
         let mut pieces = text.rsplitn(5, '/');
         let terminator = pieces.next()?;
         let (service, region, date) = (pieces.next()?, pieces.next()?, pieces.next()?);
         let access_key = pieces.next().filter(|key| !key.is_empty())?;
         let is_date = date.len() == 8 && date.bytes().all(|byte| byte.is_ascii_digit());
-        if terminator != "aws4_request" || !is_date || service.is_empty() {
+        if terminator != expected || !is_date || service.is_empty() {
             return None;
         }
-        Some(Self { access_key: access_key.to_owned(), scope: Scope::new(date, region, service) })
+        Some(Self { access_key: access_key.to_owned(), scope: Scope([date, region, service, terminator].join("/")) })
     }
 }
 
@@ -46,6 +54,10 @@ impl Scope {
 
     pub(super) fn service(&self) -> &str {
         self.piece(2)
+    }
+
+    pub(super) fn terminator(&self) -> &str {
+        self.piece(3)
     }
 
     fn piece(&self, index: usize) -> &str {

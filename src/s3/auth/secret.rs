@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use super::scope::Scope;
+use super::scope::{OSS_TERMINATOR, Scope};
 
 /// The secret of an access key. Has no `Debug` and is wiped when dropped.
 #[derive(Clone)]
@@ -43,16 +43,22 @@ impl SecretKey {
 impl SigningKey {
     /// Derives the key with the four HMAC steps that SigV4 specifies.
     pub fn derive(secret: &SecretKey, date: &str, region: &str, service: &str) -> Self {
-        let start = Zeroizing::new(format!("AWS4{}", secret.expose()));
+        Self::chain("AWS4", secret, [date, region, service, "aws4_request"])
+    }
+
+    fn chain(prefix: &str, secret: &SecretKey, scope: [&str; 4]) -> Self {
+        let [date, region, service, terminator] = scope;
+        let start = Zeroizing::new(format!("{prefix}{}", secret.expose()));
         let date_key = Zeroizing::new(keyed(start.as_bytes(), date.as_bytes()));
         let region_key = Zeroizing::new(keyed(date_key.as_slice(), region.as_bytes()));
         let service_key = Zeroizing::new(keyed(region_key.as_slice(), service.as_bytes()));
-        let key = Zeroizing::new(keyed(service_key.as_slice(), b"aws4_request"));
+        let key = Zeroizing::new(keyed(service_key.as_slice(), terminator.as_bytes()));
         Self(mac(key.as_slice()))
     }
 
     pub(super) fn of_scope(secret: &SecretKey, scope: &Scope) -> Self {
-        Self::derive(secret, scope.date(), scope.region(), scope.service())
+        let prefix = if scope.terminator() == OSS_TERMINATOR { "aliyun_v4" } else { "AWS4" };
+        Self::chain(prefix, secret, [scope.date(), scope.region(), scope.service(), scope.terminator()])
     }
 
     /// Returns the signature of `message` in lower-case hexadecimal digits.

@@ -82,7 +82,7 @@ pub(super) fn parse_query(
 }
 
 /// Checks the parameter `Expires`. A URL does not say when it was made, so only its remaining lifetime can be limited.
-fn check_lifetime(end: u64, settings: &AuthSettings, now: UnixMillis) -> Result<(), S3Error> {
+pub(super) fn check_lifetime(end: u64, settings: &AuthSettings, now: UnixMillis) -> Result<(), S3Error> {
     let words = match (end.checked_sub(now.seconds()), settings.sigv2_url_lifetime_max) {
         (None, _) => "Request has expired".to_owned(),
         (Some(left), Some(max)) if left > max.as_secs() || max.is_zero() => format!(

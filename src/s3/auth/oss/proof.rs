@@ -1,0 +1,59 @@
+//! A signature in one of Alibaba's formats, and the text that it must cover.
+
+use crate::auth::scope::Scope;
+use crate::auth::secret::equal_in_constant_time;
+use crate::auth::{SecretKey, SigningKeyCache, refusal, v2};
+use crate::error::{S3Error, S3ErrorCode};
+
+pub(in crate::auth) struct OssProof {
+    pub(super) algorithm: Algorithm,
+    pub(super) string_to_sign: Vec<u8>,
+    pub(super) signature: String,
+    pub(super) hint: Hint,
+}
+
+pub(super) enum Algorithm {
+    V1,
+    V4(Scope),
+}
+
+/// Helps a client to find out why its signature does not match.
+pub(super) enum Hint {
+    None,
+    /// The text whose hash is in the string to sign.
+    CanonicalRequest(Vec<u8>),
+    /// A query parameter that SDKs leave out of a V1 signature.
+    UnknownParameter(String),
+}
+
+impl OssProof {
+    pub(in crate::auth) fn verify(
+        &self,
+        access_key: &str,
+        secret: &SecretKey,
+        keys: &SigningKeyCache,
+    ) -> Result<(), S3Error> {
+        let text = self.string_to_sign.as_slice();
+        match &self.algorithm {
+            Algorithm::V1 => self.compare(&v2::sign(secret, text)),
+            Algorithm::V4(scope) => keys.checked(access_key, scope, secret, |key| self.compare(&key.sign(text))),
+        }
+    }
+
+    fn compare(&self, expected: &str) -> Result<(), S3Error> {
+        if equal_in_constant_time(expected.as_bytes(), self.signature.as_bytes()) {
+            return Ok(());
+        }
+        let error = match &self.hint {
+            Hint::None => refusal::signature_does_not_match(),
+            Hint::CanonicalRequest(text) => {
+                refusal::signature_does_not_match().element("CanonicalRequest", String::from_utf8_lossy(text))
+            }
+            Hint::UnknownParameter(name) => S3Error::with_message(
+                S3ErrorCode::SignatureDoesNotMatch,
+                format!("The signature does not cover the query parameter {name}. Remove it, or use signature V4."),
+            ),
+        };
+        Err(error.element("StringToSign", String::from_utf8_lossy(&self.string_to_sign)))
+    }
+}

@@ -1,0 +1,114 @@
+//! OSS's signature V1: `Authorization: OSS key:signature`, or a URL with `OSSAccessKeyId`, `Expires` and `Signature`.
+//!
+//! Each SDK signs the parameters on a list of its own. Cairn expects all parameters in the signature except those in
+//! `UNSIGNED`. So nobody can add a parameter to a signed URL, whichever parameters Cairn learns later.
+
+use super::canonical::{push_headers, push_line, push_values, resource};
+use super::proof::{Algorithm, Hint, OssProof};
+use super::{Request, Signed, malformed};
+use crate::auth::encoding::decode_component;
+use crate::auth::query_parameters::QueryParameters;
+use crate::auth::{AuthScheme, AuthSettings, SigV2, refusal, v2};
+use crate::dialect::names::SIGNATURE_PARAMETERS;
+use crate::error::{S3Error, S3ErrorCode};
+use crate::names::has;
+use crate::query::is_known_in_oss;
+
+/// The parameters that stay unsigned: the options of listings, and the credentials.
+const UNSIGNED: [&str; 20] = [
+    "delimiter",
+    "encoding-type",
+    "fetch-owner",
+    "key-marker",
+    "list-type",
+    "marker",
+    "max-keys",
+    "max-parts",
+    "max-uploads",
+    "part-number-marker",
+    "prefix",
+    "rule-id",
+    "start-after",
+    "tag-key",
+    "tag-value",
+    "upload-id-marker",
+    "version-id-marker",
+    "Expires",
+    "OSSAccessKeyId",
+    "Signature",
+];
+
+/// Returns whether the query carries credentials of V1.
+pub(super) fn is_claimed(query: &QueryParameters<'_>) -> bool {
+    query.contains("OSSAccessKeyId") || query.contains("Signature")
+}
+
+/// Refuses V1 if the operator has switched off S3's version 2. The two can have the same signature, so a caller could
+/// otherwise just rename a parameter.
+pub(super) fn check_enabled(settings: &AuthSettings) -> Result<(), S3Error> {
+    if settings.sigv2 == SigV2::Refused {
+        let message = "Signature V1 is switched off on this server. Use OSS4-HMAC-SHA256.";
+        return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
+    }
+    Ok(())
+}
+
+pub(super) fn parse_header(request: &Request<'_>, credentials: &str) -> Result<Signed, S3Error> {
+    check_enabled(request.settings)?;
+    let (access_key, signature) = v2::split_credentials(credentials)
+        .ok_or_else(|| malformed("Authorization", "Authorization must have the form OSS AccessKeyId:Signature."))?;
+    let (date, _) = request.checked_date()?;
+    let proof = proof(request, date, &resource(request)?, signature.to_owned())?;
+    Ok(Signed { access_key: access_key.to_owned(), scheme: AuthScheme::HeaderV2, signed_at: None, proof })
+}
+
+pub(super) fn parse_query(request: &Request<'_>) -> Result<Signed, S3Error> {
+    check_enabled(request.settings)?;
+    let (access_key, signature) = (request.required("OSSAccessKeyId")?, request.required("Signature")?);
+    let expires = request.required("Expires")?;
+    let end = expires.parse().map_err(|_| refusal::denied("Expires must be a number of seconds since 1970."))?;
+    v2::check_lifetime(end, request.settings, request.context.now)?;
+    let resource = resource(request)?;
+    refuse_hidden_parameter(&resource, b'?')?;
+    let proof = proof(request, &expires, &resource, signature)?;
+    Ok(Signed { access_key, scheme: AuthScheme::QueryV2, signed_at: None, proof })
+}
+
+fn proof(request: &Request<'_>, date: &str, resource: &[u8], signature: String) -> Result<OssProof, S3Error> {
+    let (headers, mut out, mut hint) = (request.head.headers, Vec::with_capacity(512), Hint::None);
+    push_line(&mut out, request.head.method.as_str());
+    push_values(&mut out, headers, "content-md5");
+    push_values(&mut out, headers, "content-type");
+    push_line(&mut out, date);
+    push_headers(&mut out, headers, |name| name.starts_with("x-oss-"));
+    out.extend_from_slice(resource);
+    let signed = request.query.iter().filter(|parameter| !UNSIGNED.contains(&parameter.name.as_ref()));
+    for (index, parameter) in signed.enumerate() {
+        out.push(if index == 0 { b'?' } else { b'&' });
+        out.extend_from_slice(parameter.name.as_bytes());
+        if let Some(value) = parameter.value.as_deref().filter(|value| !value.is_empty()).map(decode_component) {
+            refuse_hidden_parameter(&value, b'&')?;
+            out.push(b'=');
+            out.extend_from_slice(&value);
+        }
+        if !has_meaning(&parameter.name) {
+            hint = Hint::UnknownParameter(parameter.name.to_string());
+        }
+    }
+    Ok(OssProof { algorithm: Algorithm::V1, string_to_sign: out, signature, hint })
+}
+
+/// Refuses a key or a value in which a signed parameter follows `separator`. V1 signs decoded text. So the holder of a
+/// URL could change `&x-oss-process=…` to `%26x-oss-process%3D…`, keep the signature, and lose a watermark.
+fn refuse_hidden_parameter(text: &[u8], separator: u8) -> Result<(), S3Error> {
+    let pieces = text.split(|byte| *byte == separator).skip(1);
+    let mut names = pieces.filter_map(|piece| str::from_utf8(piece.split(|byte| b"=&".contains(byte)).next()?).ok());
+    let Some(name) = names.find(|name| has_meaning(name) && !UNSIGNED.contains(name)) else { return Ok(()) };
+    let message = format!("A key or a value looks like the parameter {name} in signature V1. Use signature V4.");
+    Err(S3Error::with_message(S3ErrorCode::SignatureDoesNotMatch, message))
+}
+
+/// Returns whether Cairn reads a parameter of this name.
+fn has_meaning(name: &str) -> bool {
+    is_known_in_oss(name) || has(SIGNATURE_PARAMETERS, name)
+}

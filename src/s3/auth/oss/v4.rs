@@ -1,0 +1,177 @@
+//! OSS's signature V4: `Authorization: OSS4-HMAC-SHA256 Credential=…, Signature=…`, or a URL with `x-oss-signature`.
+
+use cairn_types::UnixMillis;
+use sha2::{Digest, Sha256};
+
+use super::canonical::{push_headers, push_line, resource};
+use super::proof::{Algorithm, Hint, OssProof};
+use super::{CONTENT_HASH, Request, Signed, malformed, single_header};
+use crate::auth::date::RequestTime;
+use crate::auth::query_parameters::QueryParameters;
+use crate::auth::scope::{Credential, OSS_TERMINATOR};
+use crate::auth::{AuthScheme, AuthSettings, refusal, uri_encode_path};
+use crate::error::{S3Error, S3ErrorCode};
+use crate::limits::{CLOCK_SKEW_MAX, PRESIGNED_EXPIRES_SECONDS_MAX};
+
+const ALGORITHM: &str = "OSS4-HMAC-SHA256";
+
+pub(super) struct Components<'a> {
+    pub(super) credential: &'a str,
+    /// The names of more signed headers, with `;` between them.
+    pub(super) headers: &'a str,
+    pub(super) signature: &'a str,
+}
+
+/// Returns whether the query has a part of a signature. An incomplete signature is not an anonymous request.
+pub(super) fn is_claimed(query: &QueryParameters<'_>) -> bool {
+    ["x-oss-signature-version", "x-oss-credential", "x-oss-expires", "x-oss-signature"]
+        .iter()
+        .any(|name| query.contains(name))
+}
+
+/// Checks that the header, parameter or field `place` names version 4.
+pub(super) fn check_version(version: &str, place: &'static str) -> Result<(), S3Error> {
+    match version {
+        ALGORITHM => Ok(()),
+        "OSS2" => {
+            Err(S3Error::with_message(S3ErrorCode::NotImplemented, "Signature V2 is not implemented. Use V1 or V4."))
+        }
+        _ => Err(malformed(place, format!("{place} names an unknown kind of signature. Use {ALGORITHM}."))),
+    }
+}
+
+pub(super) fn parse_header(request: &Request<'_>, text: &str) -> Result<Signed, S3Error> {
+    let components = components(text)?;
+    // The date is signed as it is sent: the SDK 1 for Go has only `Date`, in the notation of HTTP.
+    let (date, time) = request.checked_date()?;
+    signed(request, &components, date, time, AuthScheme::HeaderV4)
+}
+
+pub(super) fn parse_query(request: &Request<'_>) -> Result<Signed, S3Error> {
+    check_version(&request.required("x-oss-signature-version")?, "x-oss-signature-version")?;
+    let components = Components {
+        credential: &request.required("x-oss-credential")?,
+        headers: &request.query.text("x-oss-additional-headers").unwrap_or_default(),
+        signature: &request.required("x-oss-signature")?,
+    };
+    let date = request.required("x-oss-date")?;
+    let time = parse_date(&date)?;
+    let seconds = request.required("x-oss-expires")?.parse().ok();
+    let seconds = seconds.filter(|seconds| *seconds <= PRESIGNED_EXPIRES_SECONDS_MAX).ok_or_else(|| {
+        let message = format!("x-oss-expires must be a number of at most {PRESIGNED_EXPIRES_SECONDS_MAX} seconds.");
+        malformed("x-oss-expires", message)
+    })?;
+    check_lifetime(time, seconds, request.context.now)?;
+    signed(request, &components, &date, time, AuthScheme::QueryV4)
+}
+
+/// Reads the components of the `Authorization` header, which come in any order.
+pub(super) fn components(text: &str) -> Result<Components<'_>, S3Error> {
+    Components::parse(text, "AdditionalHeaders")
+}
+
+impl<'a> Components<'a> {
+    /// `headers_name` is the name of the component that lists signed headers.
+    pub(super) fn parse(text: &'a str, headers_name: &str) -> Result<Self, S3Error> {
+        let unreadable = || {
+            let message = format!("Authorization takes Credential, Signature and {headers_name}, each of them once.");
+            malformed("Authorization", message)
+        };
+        let (mut credential, mut headers, mut signature) = (None, None, None);
+        for component in text.split(',').map(str::trim).filter(|component| !component.is_empty()) {
+            let (slot, value) = match component.split_once('=') {
+                Some(("Credential", value)) => (&mut credential, value),
+                Some(("Signature", value)) => (&mut signature, value),
+                Some((name, value)) if name == headers_name => (&mut headers, value),
+                _ => return Err(unreadable()),
+            };
+            if slot.replace(value).is_some() {
+                return Err(unreadable());
+            }
+        }
+        let (credential, signature) = credential.zip(signature).ok_or_else(unreadable)?;
+        Ok(Self { credential, headers: headers.unwrap_or_default(), signature })
+    }
+}
+
+pub(super) fn access_key(credential: &str) -> Option<String> {
+    Some(Credential::ending_with(credential, OSS_TERMINATOR)?.access_key)
+}
+
+pub(super) fn parse_date(text: &str) -> Result<RequestTime, S3Error> {
+    RequestTime::parse_iso(text).ok_or_else(|| malformed("x-oss-date", "x-oss-date must look like 20240131T235959Z."))
+}
+
+/// Reads `access-key/YYYYMMDD/region/oss/aliyun_v4_request`, and checks the day and the region.
+pub(super) fn parse_credential(text: &str, time: RequestTime, settings: &AuthSettings) -> Result<Credential, S3Error> {
+    let parsed = Credential::ending_with(text, OSS_TERMINATOR).filter(|parsed| parsed.scope.service() == "oss");
+    let credential = parsed.ok_or_else(|| {
+        malformed("Credential", "The Credential must have the form AccessKeyId/YYYYMMDD/region/oss/aliyun_v4_request.")
+    })?;
+    if !time.to_iso().starts_with(credential.scope.date()) {
+        return Err(malformed("Credential", "The day in the Credential differs from the date of the request."));
+    }
+    if !settings.accepts_region(credential.scope.region()) {
+        let message = format!("Invalid signing region in the Credential. This is the region {}.", settings.region);
+        return Err(malformed("Credential", message).element("Region", &settings.region));
+    }
+    Ok(credential)
+}
+
+/// Checks that a signature which is valid from `time` for `seconds` is valid now.
+pub(super) fn check_lifetime(time: RequestTime, seconds: u64, now: UnixMillis) -> Result<(), S3Error> {
+    let end = RequestTime { seconds: time.seconds + seconds };
+    let error = if time.seconds > now.seconds() + CLOCK_SKEW_MAX.as_secs() {
+        refusal::denied("Request is not valid yet")
+    } else if now.seconds() >= end.seconds {
+        refusal::denied("Request has expired").element("Expires", end.to_millis().to_string())
+    } else {
+        return Ok(());
+    };
+    Err(error.element("ServerTime", now.to_string()))
+}
+
+fn signed(
+    request: &Request<'_>,
+    components: &Components<'_>,
+    date: &str,
+    time: RequestTime,
+    scheme: AuthScheme,
+) -> Result<Signed, S3Error> {
+    let Credential { access_key, scope } = parse_credential(components.credential, time, request.settings)?;
+    let canonical = canonical_request(request, components.headers)?;
+    let hash = hex::encode(Sha256::digest(&canonical));
+    let proof = OssProof {
+        string_to_sign: [ALGORITHM, date, scope.as_str(), &hash].join("\n").into_bytes(),
+        algorithm: Algorithm::V4(scope),
+        signature: components.signature.to_owned(),
+        hint: Hint::CanonicalRequest(canonical),
+    };
+    Ok(Signed { access_key, scheme, signed_at: Some(time), proof })
+}
+
+fn canonical_request(request: &Request<'_>, additional_headers: &str) -> Result<Vec<u8>, S3Error> {
+    let mut out = Vec::with_capacity(1_024);
+    push_line(&mut out, request.head.method.as_str());
+    push_line(&mut out, &uri_encode_path(&resource(request)?));
+    for (index, parameter) in request.query.iter().filter(|parameter| parameter.name != "x-oss-signature").enumerate() {
+        let value = parameter.value.as_deref().unwrap_or_default();
+        let (separator, equals) = (if index == 0 { "" } else { "&" }, if value.is_empty() { "" } else { "=" });
+        for piece in [separator, &parameter.name, equals, value] {
+            out.extend_from_slice(piece.as_bytes());
+        }
+    }
+    out.push(b'\n');
+    // oss2 sorts the list in the header by first letters only, but signs it fully sorted.
+    let mut additional: Vec<&str> = additional_headers.split_terminator(';').collect();
+    additional.sort_unstable();
+    push_headers(&mut out, request.head.headers, |name| {
+        name.starts_with("x-oss-")
+            || matches!(name, "content-md5" | "content-type")
+            || additional.binary_search(&name).is_ok()
+    });
+    out.push(b'\n');
+    push_line(&mut out, &additional.join(";"));
+    out.extend_from_slice(single_header(request.head.headers, CONTENT_HASH)?.unwrap_or("UNSIGNED-PAYLOAD").as_bytes());
+    Ok(out)
+}
