@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Result, bail};
 
-use crate::checks::{claims, documents, layers, licences, module_names};
+use crate::checks::{claims, dialect, documents, layers, licences, module_names};
 use crate::command::{cargo, is_installed, run};
 use crate::packages;
 use crate::places::Places;
@@ -36,10 +36,11 @@ pub(crate) fn check(places: &Places) -> Result<()> {
 type Check = fn(&Places) -> Result<()>;
 
 /// Returns all checks, the quick ones first.
-fn checks() -> [(&'static str, Check); 12] {
+fn checks() -> [(&'static str, Check); 13] {
     [
         ("lock file", lock_file),
         ("layers", layers::check),
+        ("dialect", dialect::check),
         ("module names", module_names::check),
         ("documents", documents::check),
         ("claims of S3 compatibility", claims::check),

@@ -1,5 +1,5 @@
 //! Checks the S3 reference, `docs/reference/s3*.md`: every row of its tables must name a test that proves the claim,
-//! and every S3 operation in `OPERATIONS` must have a row.
+//! and every S3 operation in `OPERATIONS` must have a row. The rows of `oss*.md` must name their tests too.
 //!
 //! The last column of each table lists test files and test functions, each in backticks. A bare file name (`test_x.py`)
 //! refers to `tests/clients`; a path (`chaos/test_x.py`, `src/…/x.rs`) is relative to the checkout. Every row must name
@@ -121,12 +121,12 @@ fn faults_of_pages(checkout: &Path) -> Result<Vec<String>> {
     Ok(faults)
 }
 
-/// Returns the sorted paths of the S3 pages, relative to the checkout.
+/// Returns the sorted paths of the S3 and OSS pages, relative to the checkout.
 fn pages(checkout: &Path) -> Result<Vec<String>> {
     let mut pages = Vec::new();
     for entry in checkout.join(FOLDER).read_dir().with_context(|| format!("cannot list {FOLDER}"))? {
         let name = entry?.file_name().to_string_lossy().into_owned();
-        if name.starts_with("s3") && name.ends_with(".md") {
+        if (name.starts_with("s3") || name.starts_with("oss")) && name.ends_with(".md") {
             pages.push(format!("{FOLDER}/{name}"));
         }
     }

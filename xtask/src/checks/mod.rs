@@ -2,6 +2,7 @@
 //! that the S3 reference names.
 
 pub(crate) mod claims;
+pub(crate) mod dialect;
 pub(crate) mod documents;
 pub(crate) mod layers;
 pub(crate) mod licences;
