@@ -67,6 +67,8 @@ actions! {
         ListBucketVersions "s3:ListBucketVersions";
         ListBucketMultipartUploads "s3:ListBucketMultipartUploads";
         GetBucketLocation "s3:GetBucketLocation";
+        GetBucketInfo "s3:GetBucketInfo";
+        GetBucketStat "s3:GetBucketStat";
         GetBucketAcl "s3:GetBucketAcl";
         PutBucketAcl "s3:PutBucketAcl";
         GetBucketPolicy "s3:GetBucketPolicy";

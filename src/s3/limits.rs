@@ -29,6 +29,14 @@ pub const USER_METADATA_BYTES_MAX: usize = 2 * KIB as usize;
 /// `RequestHeaderSectionTooLarge`.
 pub const HEADER_SECTION_BYTES_MAX: usize = 8 * KIB as usize;
 
+/// OSS's smallest part, except for the last one.
+pub const OSS_PART_BYTES_MIN: u64 = 100 * KIB;
+/// OSS's longest key. Keys that S3 has written can be one byte longer, and stay readable.
+pub const OSS_KEY_BYTES_MAX: usize = 1_023;
+/// Keys or buckets in a page of an OSS listing without `max-keys`.
+pub const OSS_LIST_ENTRIES_DEFAULT: u32 = 100;
+/// OSS's range of `x-oss-traffic-limit`, in bits per second: 100 KiB to 100 MiB.
+pub const OSS_TRAFFIC_LIMITS: std::ops::RangeInclusive<u64> = 819_200..=838_860_800;
 /// OSS's limit for user metadata. Client-side encryption keeps its wrapped keys there.
 pub const OSS_USER_METADATA_BYTES_MAX: usize = 8 * KIB as usize;
 /// All headers of an OSS request: its metadata, and as much again for a token, a callback and the rest.

@@ -123,6 +123,10 @@ fn completed(version: &VersionRow) -> Completed {
 /// the gateway read it.
 fn verify_parts<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> Result<PartIndex, Halt> {
     check_list(&command.parts)?;
+    let bytes_min = match command.part_bytes_min {
+        Some(bytes) if draft.has_reached(GUARDS_FORMAT)? => bytes,
+        _ => PART_BYTES_MIN,
+    };
     let mut rows = Parts::new(draft, command)?;
     let mut index = PartIndex::default();
     let mut total = 0u64;
@@ -137,7 +141,7 @@ fn verify_parts<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) 
         if row.attempt != attempt {
             return Err(Refusal::PartChanged(wrong).into());
         }
-        if place < last && row.size < PART_BYTES_MIN {
+        if place < last && row.size < bytes_min {
             return Err(Refusal::EntityTooSmall(wrong).into());
         }
         total = total.saturating_add(row.size);

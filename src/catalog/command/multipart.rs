@@ -78,6 +78,8 @@ record! {
         32 => pub original: Option<UploadId>,
         /// Replaces the upload's ACL. Ignored before format 2.
         33 => pub acl: Option<Bytes>,
+        /// Replaces S3's smallest size of a part. Ignored before format 2.
+        34 => pub part_bytes_min: Option<u64>,
     }
 }
 

@@ -112,6 +112,8 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         | Operation::RestoreObject(_)
         | Operation::HeadBucket(_)
         | Operation::DeleteBucket(_)
+        | Operation::GetBucketInfo(_)
+        | Operation::GetBucketStat(_)
         | Operation::GetBucketLocation(_)
         | Operation::GetBucketAcl(_)
         | Operation::PostBucketLogging(_)

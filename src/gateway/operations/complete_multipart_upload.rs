@@ -14,6 +14,7 @@ use cairn_objects::{CompleteParts, ListedUploadPart, ObjectError, UploadParts};
 use cairn_policy::Action;
 use cairn_s3::acl::RequestedAcl;
 use cairn_s3::lifecycle::RemovalNotice;
+use cairn_s3::limits::PART_BYTES_MIN;
 use cairn_s3::operation::{CompleteMultipartUpload, CompleteMultipartUploadOutput, CompletedPart};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
@@ -28,6 +29,7 @@ use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption};
 use crate::steps::encryption::{require_use_of_stored_key, upload_key};
 use crate::steps::facts::{object_checksum, upload_checksum};
 use crate::steps::format::require_format;
+use crate::steps::overwrite;
 use crate::steps::preconditions::with_condition;
 
 impl Serve for CompleteMultipartUpload {
@@ -58,7 +60,7 @@ impl Serve for CompleteMultipartUpload {
         bucket: &mut AuthorisedBucket,
         body: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let parts = CompletedPart::parse_list(body.document())?;
+        let parts = self.listed_parts(body.document())?;
         answer_slowly(exchange, complete_upload(exchange.clone(), bucket.clone(), self, parts)).await
     }
 }
@@ -77,6 +79,7 @@ async fn complete_upload(
         precondition: request.precondition.clone(),
         parts: parts.into_iter().map(listed_part).collect(),
         expected_size: request.object_size,
+        part_bytes_min: Some(request.part_bytes_min).filter(|bytes| *bytes != PART_BYTES_MIN),
         expected_checksum: request.checksum,
         lock: None,
         acl: None,
@@ -96,6 +99,7 @@ async fn complete_upload(
     };
     Ok(CompleteMultipartUploadOutput {
         location: exchange.url()?,
+        crc64: completed.facts.crc64_xz.filter(|_| shows_checksum),
         checksum: if shows_checksum { object_checksum(&completed.facts, Some(parts_count)) } else { None },
         version_id: bucket.configuration().shown_new_id(completed.version.id()),
         etag: completed.facts.etag,
@@ -149,6 +153,7 @@ async fn complete_with_current_parts(
 ) -> Result<Outcome, CallFailure> {
     let (objects, view) = (bucket.objects(), bucket.view());
     let mut command = command.clone();
+    command.precondition = overwrite::condition(bucket, &request.key, request.overwrite, &request.precondition);
     let mut tries = 1;
     loop {
         let stored_parts = match objects.upload_parts(&view, &command.key, command.upload).await {
@@ -168,6 +173,9 @@ async fn complete_with_current_parts(
             Outcome { completed, encryption, expiration }
         };
         if let Some(parts) = &stored_parts {
+            if request.takes_all_parts {
+                command.parts = parts.listed();
+            }
             bucket.prepare_condition(&command.key, &command.precondition).await?;
             command.acl = acl_to_publish(exchange, bucket, request, parts.upload()).await?;
             command.lock = lock_to_publish(bucket, parts.upload(), &command)?;
@@ -270,6 +278,10 @@ async fn check_and_decrypt(
 
 /// Adds the mismatched value to the error: a part's ETag, the expected checksum or the precondition.
 fn with_mismatch_details(error: S3Error, request: &CompleteMultipartUpload, parts: &[ListedUploadPart]) -> S3Error {
+    let error = match error.code {
+        S3ErrorCode::EntityTooSmall => error.element("MinSizeAllowed", request.part_bytes_min.to_string()),
+        _ => overwrite::explain(error, request.overwrite),
+    };
     match error.code {
         S3ErrorCode::InvalidPart | S3ErrorCode::InvalidPartOrder | S3ErrorCode::EntityTooSmall => {
             match refused_part(&error, parts) {

@@ -11,7 +11,7 @@ use cairn_s3::acl::RequestedAcl;
 use cairn_s3::operation::{BucketConfiguration, CreateBucket, CreateBucketConfiguration, CreateBucketOutput};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::s3::ObjectOwnership;
+use cairn_types::s3::{ObjectOwnership, StorageClass};
 use cairn_types::{BucketId, BucketName};
 
 use super::Serve;
@@ -21,7 +21,8 @@ use crate::access::{
 };
 use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 use crate::steps::acl::ResolvedAcl;
-use crate::steps::bucket_configuration::{Change, ownership, tagging};
+use crate::steps::bucket_configuration::{Change, actions, ownership, tagging};
+use crate::steps::format::require_lifecycle_format;
 
 impl Serve for CreateBucket {
     type Access = OnNewBucket;
@@ -54,50 +55,56 @@ pub(crate) async fn create_bucket(
     if exchange.namespace != exchange.caller.namespace() {
         return Err(S3ErrorCode::AccessDenied.into());
     }
-    let configuration = CreateBucketConfiguration::parse(document)?;
+    let configuration = request.configuration(document)?;
     if !exchange.gateway.settings().accepts_any_region() {
         configuration.check_region(exchange.gateway.settings().region())?;
     }
     if !configuration.tags.is_empty() {
         require_on_new_bucket(exchange, Action::TagResource, &request.bucket)?;
     }
+    let class = configuration.default_class;
+    if class != StorageClass::Standard {
+        require_on_new_bucket(exchange, actions::to_set(BucketConfiguration::DefaultStorageClass), &request.bucket)?;
+        require_lifecycle_format(exchange, "A bucket's storage class").await?;
+    }
     let acl = ResolvedAcl::of(exchange, &request.acl).await?;
     acl.require_format_of_copy(exchange, &exchange.writer()).await?;
-    let new = new_bucket(exchange, &request, &acl, &configuration.tags)?;
+    let new = new_bucket(exchange, &request, &acl, &configuration)?;
     let session = exchange.gateway.objects().session();
     match cairn_metadata::create_bucket(session, new, exchange.deadline).await {
         Ok(_) => {}
         Err(MetadataError::Refused(Refusal::BucketOwnedByYou(existing))) => {
-            create_again(exchange, &request, existing.bucket, &acl).await?;
+            create_again(exchange, &request, existing.bucket, &acl, class).await?;
         }
         Err(error) => return Err(catalog_failed(&error).element("BucketName", request.bucket.as_str())),
     }
     Ok(CreateBucketOutput { bucket: request.bucket })
 }
 
-/// Handles a request for a bucket that the caller already owns. As in S3, such a request succeeds only in `us-east-1`.
+/// Handles a request for a bucket that the caller already owns.
 async fn create_again(
     exchange: &Exchange,
     request: &CreateBucket,
     existing: BucketId,
     acl: &ResolvedAcl,
+    class: StorageClass,
 ) -> Result<(), S3Error> {
     refuse_if_made_by_other_region(exchange, request).await?;
-    if exchange.gateway.settings().region() != "us-east-1" {
+    if !request.is_repeatable_in(exchange.gateway.settings().region()) {
         return Err(S3Error::new(S3ErrorCode::BucketAlreadyOwnedByYou).element("BucketName", request.bucket.as_str()));
     }
-    refuse_missing_guards(exchange, request).await?;
+    refuse_missing_guards(exchange, request, class).await?;
     // The earlier `CreateBucket` may have failed before every shard knew the bucket. Telling them again is harmless.
     let announced = record_configuration(exchange.gateway.objects().session(), existing, exchange.deadline).await;
     announced.map_err(|error| catalog_failed(&error))?;
-    reset_acl(exchange, request, acl).await
+    if request.resets_acl() { reset_acl(exchange, request, acl).await } else { Ok(()) }
 }
 
 fn new_bucket(
     exchange: &Exchange,
     request: &CreateBucket,
     acl: &ResolvedAcl,
-    tags: &TagSet,
+    configuration: &CreateBucketConfiguration,
 ) -> Result<NewBucket, S3Error> {
     let ownership = request.object_ownership.unwrap_or(ObjectOwnership::ObjectWriter);
     let (owner, _) = exchange.require_account()?;
@@ -111,6 +118,7 @@ fn new_bucket(
         // Object lock needs versioning, because locks protect versions.
         versioning: if request.object_lock { VersioningMode::Enabled } else { VersioningMode::Off },
         object_lock: request.object_lock,
+        default_class: configuration.default_class,
         acl: acl.for_bucket(&access)?,
         ..BucketSettings::default()
     };
@@ -120,7 +128,7 @@ fn new_bucket(
         owner: owner.clone(),
         region: exchange.gateway.settings().region().to_owned(),
         settings,
-        documents: first_documents(request, tags),
+        documents: first_documents(request, &configuration.tags),
     })
 }
 
@@ -156,13 +164,19 @@ async fn refuse_if_made_by_other_region(exchange: &Exchange, request: &CreateBuc
 
 /// Refuses the request if it asks for object lock or for an ownership rule that the existing bucket lacks. After a
 /// success, the client would rely on that protection. Turning object lock on here would be worse: it cannot be undone.
-async fn refuse_missing_guards(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
+async fn refuse_missing_guards(
+    exchange: &Exchange,
+    request: &CreateBucket,
+    class: StorageClass,
+) -> Result<(), S3Error> {
     let bucket = own_bucket(exchange, &request.bucket).await?;
     let settings = &bucket.configuration().settings;
     let message = if request.object_lock && !settings.object_lock {
         "You own this bucket already, and it has no object lock. Use PutObjectLockConfiguration to turn that on."
     } else if request.object_ownership.is_some_and(|wanted| wanted != settings.ownership) {
         "You own this bucket already, and it has another object ownership. Use PutBucketOwnershipControls to change it."
+    } else if class != StorageClass::Standard && class != settings.default_class {
+        "You own this bucket already, and it has another storage class."
     } else {
         return Ok(());
     };

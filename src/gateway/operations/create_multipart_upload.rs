@@ -15,6 +15,7 @@ use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::encryption::new_encryption;
 use crate::steps::facts::checksum_form;
 use crate::steps::new_object::{Protection, SentChecksum, new_meta, rights_of_new_object};
+use crate::steps::overwrite;
 
 impl Serve for CreateMultipartUpload {
     type Access = DecidedBeforeServing;
@@ -56,6 +57,7 @@ async fn begin(
     bucket: &mut AuthorisedBucket,
     create: &CreateMultipartUpload,
 ) -> Result<(UploadId, Option<Encryption>), S3Error> {
+    overwrite::check_early(bucket, &create.key, create.settings.overwrite).await?;
     let protection = Protection::checked(exchange, bucket, &create.settings, SentChecksum::NoBody).await?;
     let encryption = new_encryption(exchange, bucket, &create.settings.encryption).await?.map(|new| new.row);
     let upload = new_upload(bucket, create, &protection.writer, encryption);

@@ -6,9 +6,7 @@ use cairn_model::buckets::Freshness;
 use cairn_objects::{BucketView, DeleteRequest, ObjectError};
 use cairn_s3::checksum::{BodyChecksum, ChecksumHasher, Md5Digest};
 use cairn_s3::lock::GovernanceBypass;
-use cairn_s3::operation::{
-    DeleteEntry, DeleteObjects, DeleteObjectsOutput, DeleteOutcome, DeleteResult, DeleteTarget, DeleteTargets,
-};
+use cairn_s3::operation::{DeleteEntry, DeleteObjects, DeleteOutcome, DeleteResult, DeleteTarget, DeleteTargets};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::VersionId;
 use futures::{StreamExt, stream};
@@ -44,7 +42,7 @@ impl Serve for DeleteObjects {
         let batch = check_all(exchange, bucket, self.bypass, entries).await;
         let results = batch.delete(bucket).await;
         log_keys(exchange, bucket, &results);
-        Ok(DeleteObjectsOutput { quiet, results }.into())
+        Ok(self.answer(quiet, results)?.into())
     }
 }
 

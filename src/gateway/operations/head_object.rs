@@ -10,7 +10,7 @@ use super::Serve;
 use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::download::describe;
-use crate::steps::encryption::unlocked;
+use crate::steps::encryption::{unlocked, unlocked_if_possible};
 use crate::steps::read_event::report_read;
 
 impl Serve for HeadObject {
@@ -34,6 +34,9 @@ impl Serve for HeadObject {
             ChecksumMode::Enabled => found = unlocked(exchange, found, read.customer_key.as_ref()).await?,
             ChecksumMode::Off => {
                 check_customer_key(found.version().meta.encryption.as_ref(), read.customer_key.as_ref())?;
+                if read.shows_crc64() {
+                    found = unlocked_if_possible(exchange, found).await?;
+                }
             }
         }
         let output = describe(bucket, read, &found).await?;

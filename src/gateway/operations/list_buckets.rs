@@ -27,7 +27,7 @@ impl Serve for ListBuckets {
         let buckets = found.into_iter().take(max).map(entry).collect();
         let (caller, _) = exchange.require_account()?;
         let owner = Owners::one(exchange, caller).await;
-        Ok(ListBucketsOutput { request: self, owner, buckets, is_truncated }.into())
+        Ok(ListBucketsOutput { request: self, owner, endpoint: exchange.endpoint()?, buckets, is_truncated }.into())
     }
 }
 
@@ -72,5 +72,10 @@ async fn read_page(
 }
 
 fn entry(listed: ListedBucket) -> BucketEntry {
-    BucketEntry { name: listed.row.name, created: listed.row.created, region: listed.row.region }
+    BucketEntry {
+        name: listed.row.name,
+        created: listed.row.created,
+        region: listed.row.region,
+        default_class: listed.row.settings.default_class,
+    }
 }

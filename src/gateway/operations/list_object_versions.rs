@@ -14,7 +14,7 @@ use cairn_types::{UnixMillis, VersionId};
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
-use crate::steps::facts::restore_status;
+use crate::steps::facts::{object_type, restore_status};
 use crate::steps::listed_metadata::{ListedObject, add_metadata};
 use crate::steps::listing;
 
@@ -86,6 +86,7 @@ fn entry(listed: ListedVersion, scope: &ListScope, owners: &Owners) -> VersionEn
     let object = ObjectEntry {
         key,
         size: listed.facts.size,
+        object_type: object_type(listed.kind, &listed.facts.etag),
         etag: listed.facts.etag,
         last_modified,
         owner,

@@ -76,7 +76,7 @@ async fn checksum_key(
     upload: &UploadRow,
 ) -> Result<Option<SealingKey>, S3Error> {
     let Some(encryption) = &upload.meta.encryption else { return Ok(None) };
-    if upload.checksum.is_none() {
+    if upload.checksum.is_none() && !list.shows_crc64 {
         return Ok(None);
     }
     let lacks_key = encryption.mode == EncryptionMode::Customer && list.customer_key.is_none();
@@ -99,6 +99,7 @@ fn entry(upload: &UploadRow, listed: PartWithNumber, key: Option<&SealingKey>) -
         last_modified: part.modified,
         etag: part.etag,
         size: part.size,
+        crc64: part.crc64_xz,
         checksum: checksum.and_then(checksum_value),
     }))
 }

@@ -126,6 +126,7 @@ fn output(version: NewVersion, body: &StagedBody) -> PutObjectOutput {
     let checksum = body.checksum.map_or(measured.crc64_nvme, |sent| sent.value);
     PutObjectOutput {
         etag: measured.etag(),
+        crc64: Some(measured.crc64_xz),
         checksum: Some(ObjectChecksum::FullObject(checksum)),
         version_id: version.id,
         encryption: version.encryption,

@@ -12,6 +12,7 @@ use cairn_http_server::http1::{Pacer, RequestBody};
 use cairn_model::buckets::QualifiedName;
 use cairn_model::rates::Throttle;
 use cairn_model::usage::{Tally, bucket_label};
+use cairn_runtime::Clock;
 use cairn_s3::operation::Operation;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::BucketName;
@@ -20,12 +21,14 @@ use http::header::CONTENT_LENGTH;
 
 use super::incoming::Arrival;
 use super::report::KnownCaller;
+use super::traffic_limit::TrafficLimit;
 
 /// The state of one request's limit and usage.
 pub(super) struct Metering {
     kind: UsageCount,
     bucket: Option<BucketName>,
     is_download: bool,
+    traffic_limit: Option<TrafficLimit>,
     /// Set for an account with a limit. A read that is served a second time keeps its first verdict.
     verdict: OnceLock<Result<Arc<Throttle>, S3Error>>,
     /// Whether an upload was refused after it had waited for its turn.
@@ -60,10 +63,20 @@ impl Metering {
             kind,
             bucket,
             is_download,
+            traffic_limit: None,
             verdict: OnceLock::new(),
             has_missed_turn: AtomicBool::new(false),
             is_granted: OnceLock::new(),
             tally: OnceLock::new(),
+        }
+    }
+
+    /// Adds the rate that the client has asked for.
+    pub(super) fn limited_to(self, bytes_per_second: Option<u64>, clock: &Clock) -> Self {
+        Self {
+            traffic_limit: bytes_per_second
+                .map(|bytes_per_second| TrafficLimit { clock: clock.clone(), bytes_per_second }),
+            ..self
         }
     }
 
@@ -74,8 +87,14 @@ impl Metering {
     /// Returns a pacer for a successful answer, if it has an object's bytes. Documents are never slowed, because they
     /// hold memory that all accounts share.
     pub(super) fn download_pacer(&self) -> Option<Pacer> {
-        let throttle = self.byte_throttle().filter(|_| self.is_download)?;
-        Some(Pacer::new(throttle))
+        if self.is_download { self.pacer(self.byte_throttle().map(|throttle| Pacer::new(throttle))) } else { None }
+    }
+
+    fn pacer(&self, of_account: Option<Pacer>) -> Option<Pacer> {
+        match &self.traffic_limit {
+            Some(limit) => Some(limit.pacer(of_account)),
+            None => of_account,
+        }
     }
 
     fn byte_throttle(&self) -> Option<Arc<Throttle>> {
@@ -122,19 +141,25 @@ impl<'a> Arrival<'a> {
         verdict.as_ref().map(drop).map_err(S3Error::clone)
     }
 
-    /// Waits for the turn of an admitted upload and slows its body down, if the account's bytes are limited.
+    /// Waits for the turn of an admitted upload and slows its body down, if the account or the request has a limit.
     ///
     /// # Errors
     /// `SlowDown`
     pub(super) async fn pace_upload(&self, body: &mut RequestBody) -> Result<(), S3Error> {
-        let Some(throttle) = self.metering.byte_throttle() else { return Ok(()) };
+        if let Some(pacer) = self.metering.pacer(self.wait_for_turn().await?) {
+            body.slow_down(pacer, Arc::clone(self.connection));
+        }
+        Ok(())
+    }
+
+    async fn wait_for_turn(&self) -> Result<Option<Pacer>, S3Error> {
+        let Some(throttle) = self.metering.byte_throttle() else { return Ok(None) };
         let headers = &self.parts.headers;
         let length = headers.get(CONTENT_LENGTH).or_else(|| headers.get("x-amz-decoded-content-length"));
         let length: Option<u64> = length.and_then(|value| value.to_str().ok()?.parse().ok());
         let turn = Box::pin(throttle.begin_upload(length)).await;
         self.metering.has_missed_turn.store(turn.is_err(), Ordering::Relaxed);
-        body.slow_down(turn?, Arc::clone(self.connection));
-        Ok(())
+        turn.map(Some)
     }
 
     /// Counts the request as usage, at the first call. Returns the counter for the bytes of its body.

@@ -34,6 +34,7 @@ mod metering;
 mod minio;
 mod report;
 mod serve;
+mod traffic_limit;
 mod website;
 
 pub(crate) use console::{ConsoleConnection, answer_console};

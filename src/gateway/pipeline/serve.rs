@@ -98,7 +98,8 @@ pub(super) async fn answer_numbered(
     let span = tracing::info_span!("request", request_id = responder.request_id.as_str(), operation, bucket);
 
     let caller_slot = report.caller_slot();
-    let metering = Metering::new(&parts.method, parsed.as_ref().ok().map(|request| &request.operation));
+    let metering = Metering::new(&parts.method, parsed.as_ref().ok().map(|request| &request.operation))
+        .limited_to(parsed.as_ref().ok().and_then(|request| request.traffic_limit), &gateway.context().clock);
     let arrival = Arrival {
         gateway: &gateway,
         connection: &connection,

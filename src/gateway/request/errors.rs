@@ -164,9 +164,7 @@ fn about_part(code: S3ErrorCode, number: u16) -> S3Error {
 }
 
 fn part_too_small(number: u16, size: u64) -> S3Error {
-    about_part(S3ErrorCode::EntityTooSmall, number)
-        .element("ProposedSize", size.to_string())
-        .element("MinSizeAllowed", cairn_s3::limits::PART_BYTES_MIN.to_string())
+    about_part(S3ErrorCode::EntityTooSmall, number).element("ProposedSize", size.to_string())
 }
 
 fn size_mismatch(computed: u64) -> S3Error {

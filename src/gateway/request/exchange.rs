@@ -120,6 +120,11 @@ impl Exchange {
         request_url(&self.facts.head(), &self.facts.client.scheme())
     }
 
+    /// Returns the host and port that the request was sent to, without a bucket's name.
+    pub(crate) fn endpoint(&self) -> Result<String, S3Error> {
+        self.gateway.settings().addressing.endpoint(&self.facts.head()).map(str::to_owned)
+    }
+
     /// Returns who sent this request, and which operation it is. These facts are recorded with each change in the
     /// bucket's feed (its log of changes).
     pub(crate) fn requester(&self, bucket: &Bucket) -> Requester {

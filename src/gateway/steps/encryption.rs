@@ -128,6 +128,18 @@ pub(crate) async fn unlocked(
     found.with_key(key)
 }
 
+/// Like [`unlocked`], but leaves the version locked if its key is denied, disabled or out of reach.
+pub(crate) async fn unlocked_if_possible(exchange: &Exchange, found: Admitted) -> Result<Admitted, S3Error> {
+    let encryption = found.version().meta.encryption.as_ref();
+    if encryption.is_none() || require_use_of_stored_key(exchange, Action::KmsDecrypt, encryption).is_err() {
+        return Ok(found);
+    }
+    match exchange.gateway.vault().unlock(encryption, None, caller_account(exchange)).await {
+        Ok(key) => found.with_key(key),
+        Err(_) => Ok(found),
+    }
+}
+
 /// Checks that no policy of the caller denies `action` on the KMS key of an object or upload, if it has such a key.
 pub(crate) fn require_use_of_stored_key(
     exchange: &Exchange,

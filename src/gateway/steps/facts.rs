@@ -1,13 +1,13 @@
 //! Turns a stored version into the facts that answers show.
 
-use cairn_catalog::rows::{BodyFacts, ChecksumForm, RestoreState, VersionRow};
+use cairn_catalog::rows::{BodyFacts, ChecksumForm, RestoreState, VersionKind, VersionRow};
 use cairn_model::buckets::Bucket;
 use cairn_objects::checksum_value;
 use cairn_s3::checksum::{ObjectChecksum, UploadChecksum};
 use cairn_s3::header::UserMetadata;
 use cairn_s3::response::{ObjectFacts, ObjectType, ShownSettings};
 use cairn_s3::restore::RestoreStatus;
-use cairn_types::s3::{ChecksumAlgorithm, ChecksumType};
+use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag};
 
 use crate::access::Admitted;
 
@@ -23,15 +23,20 @@ pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
         user_metadata: UserMetadata::from_pairs(version.meta.user.clone()),
         checksum: object_checksum(&version.facts, parts_count),
         crc64: version.facts.crc64_xz,
-        object_type: object_type(version),
+        object_type: object_type(version.kind, &version.facts.etag),
         parts_count,
         version_id: bucket.shown_id(version.id()),
         settings: ShownSettings::default(),
     }
 }
 
-pub(crate) fn object_type(version: &VersionRow) -> ObjectType {
-    if version.facts.etag.text.contains('-') { ObjectType::Multipart } else { ObjectType::Normal }
+pub(crate) fn object_type(kind: VersionKind, etag: &ETag) -> ObjectType {
+    match kind {
+        VersionKind::Symlink => ObjectType::Symlink,
+        VersionKind::Appendable => ObjectType::Appendable,
+        _ if etag.text.contains('-') => ObjectType::Multipart,
+        _ => ObjectType::Normal,
+    }
 }
 
 /// Returns the number of parts; `None` if the version was not uploaded in parts.

@@ -8,7 +8,7 @@ use cairn_s3::operation::{ListScope, PageStart};
 use cairn_s3::response::{ListEntry, ObjectEntry};
 use cairn_types::UnixMillis;
 
-use super::facts::{listed_checksum, restore_status};
+use super::facts::{listed_checksum, object_type, restore_status};
 use crate::request::{Exchange, Owners};
 
 /// Returns whether a listing may use the bucket's cached configuration. A request for zero entries (`max-keys=0`)
@@ -85,6 +85,7 @@ fn object_entry(listed: ListedObject, scope: &ListScope, owners: Option<&Owners>
     ObjectEntry {
         key: listed.key.as_str().to_owned(),
         size: summary.size,
+        object_type: object_type(summary.kind, &summary.etag),
         etag: summary.etag,
         last_modified: UnixMillis(listed.order.time),
         owner: owners.map(|owners| owners.show(&summary.owner)),

@@ -12,6 +12,7 @@ pub(crate) mod format;
 pub(crate) mod listed_metadata;
 pub(crate) mod listing;
 pub(crate) mod new_object;
+pub(crate) mod overwrite;
 pub(crate) mod preconditions;
 pub(crate) mod quota;
 pub(crate) mod read_event;

@@ -12,12 +12,14 @@ use cairn_s3::archive::controls_unpacking;
 use cairn_s3::header::UserMetadata;
 use cairn_s3::lock::{LegalHold, RequestedLock, check_retention_date};
 use cairn_s3::operation::{ObjectSettings, PutObject};
+use cairn_s3::oss::overwrite::Overwrite;
 use cairn_s3::tagging::TagSet;
 use cairn_types::s3::{StandardHeaders, StorageClass};
 use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 
 use super::acl::ResolvedAcl;
 use super::bucket_rules::admit;
+use super::overwrite;
 use crate::access::{AuthorisedBucket, Right, retry_on_change};
 use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
 
@@ -111,6 +113,7 @@ pub(crate) struct Protection {
     pub(crate) writer: CanonicalId,
     acl: ResolvedAcl,
     lock: NewLock,
+    overwrite: Overwrite,
 }
 
 impl Protection {
@@ -126,7 +129,7 @@ impl Protection {
         let writer = exchange.writer();
         let acl = ResolvedAcl::of(exchange, &settings.acl).await?;
         bucket.check_configuration(|bucket| acl.check(&bucket.access, &writer)).await?;
-        Ok(Self { writer, acl, lock })
+        Ok(Self { writer, acl, lock, overwrite: settings.overwrite })
     }
 
     /// Makes staged bytes visible as a version with this protection. If the bucket's configuration has changed, repeats
@@ -140,9 +143,11 @@ impl Protection {
         retry_on_change!(bucket, |view| async {
             let mut request = request.clone();
             self.apply_to(bucket, &mut request.meta)?;
+            request.precondition = overwrite::condition(bucket, &request.key, self.overwrite, &request.precondition);
             bucket.prepare_condition(&request.key, &request.precondition).await?;
             bucket.objects().put(&view, request, staged).await.map_err(CallFailure::from)
         })
+        .map_err(|error| overwrite::explain(error, self.overwrite))
     }
 
     /// Sets the owner, the ACL and the lock in `meta`, and applies the bucket's rules for new versions. Call it for

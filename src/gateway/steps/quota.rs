@@ -62,7 +62,7 @@ async fn check(bucket: &mut AuthorisedBucket, key: &ObjectKey, new: NewBytes<'_>
 }
 
 /// Returns whether the latest version of `key` meets the condition of a write.
-async fn meets(
+pub(super) async fn meets(
     objects: &Objects,
     view: &BucketView,
     key: &ObjectKey,

@@ -29,6 +29,10 @@ impl Pacer {
         Self { allowance, held: Bytes::new(), owed: 0, grant: None, has_waited: false }
     }
 
+    pub fn into_allowance(self) -> Arc<dyn Allowance> {
+        self.allowance
+    }
+
     pub(super) fn owing(self, owed: usize) -> Self {
         Self { owed, ..self }
     }

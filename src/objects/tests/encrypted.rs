@@ -110,6 +110,7 @@ fn parts_of_one_object_have_keys_of_their_own() {
             lock: None,
             acl: None,
             original: None,
+            part_bytes_min: None,
         };
         let found = cluster.objects.upload_parts(&cluster.bucket, &key("key"), upload).await.unwrap();
         assert_eq!(found.upload().meta.encryption, Some(encryption));

@@ -151,6 +151,7 @@ fn parts_of_a_renamed_upload_are_found() {
             lock: None,
             acl: None,
             original: None,
+            part_bytes_min: None,
         };
         cluster.complete(&complete).await.unwrap();
         rename(&cluster, "key a", "key b").await.unwrap();

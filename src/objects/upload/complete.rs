@@ -44,6 +44,8 @@ pub struct CompleteParts {
     pub parts: Vec<ListedUploadPart>,
     /// Object size that the client expects.
     pub expected_size: Option<u64>,
+    /// Replaces S3's smallest size of a part.
+    pub part_bytes_min: Option<u64>,
     /// Object checksum that the client expects, with the number of parts if the client sent it.
     pub expected_checksum: Option<ExpectedChecksum>,
     /// Replaces the lock that the upload was begun with.
@@ -65,6 +67,16 @@ pub struct UploadParts {
 impl UploadParts {
     pub fn upload(&self) -> &UploadRow {
         &self.upload
+    }
+
+    /// Returns all parts, as a client would list them.
+    pub fn listed(&self) -> Vec<ListedUploadPart> {
+        let entry = |(number, part): (&u16, &PartRow)| ListedUploadPart {
+            number: *number,
+            etag: part.etag.text.clone(),
+            checksum: None,
+        };
+        self.parts.iter().map(entry).collect()
     }
 
     /// Takes the encryption key of an encrypted upload, and decrypts the parts' checksums. Without that key, the parts
@@ -166,6 +178,7 @@ impl Objects {
             lock: complete.lock.clone(),
             acl: complete.acl.clone(),
             original: complete.original,
+            part_bytes_min: complete.part_bytes_min,
             checked: bucket.checked.clone(),
             ..CompleteUpload::default()
         };

@@ -3,7 +3,7 @@
 use cairn_types::BucketName;
 
 use super::resource::{RequestAddress, Resource, parse_bucket};
-use super::{HostedBucket, KnownHost, Namespace, host_name};
+use super::{HostedBucket, KnownHost, Namespace, host_name, request_host};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 
@@ -96,6 +96,12 @@ impl Addressing {
             Some(known) => known.bucket().map(|bucket| Some(bucket.name.clone())),
             None => self.subdomain(&host_name(head)?).map(|bucket| parse_bucket(bucket.as_bytes())).transpose(),
         }
+    }
+
+    /// Returns the request's host and port, without the name of a bucket in front of a domain.
+    pub fn endpoint<'a>(&self, head: &RequestHead<'a>) -> Result<&'a str, S3Error> {
+        let host = request_host(head)?;
+        Ok(self.subdomain(&host_name(head)?).and_then(|bucket| host.get(bucket.len() + 1..)).unwrap_or(host))
     }
 
     /// Returns the bucket of a website's host: the part before a configured domain, or else the whole host.

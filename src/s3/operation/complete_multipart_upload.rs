@@ -5,18 +5,22 @@ use cairn_types::{BucketName, ObjectKey, UploadId, VersionId};
 
 use super::arguments::RequestParameters;
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
-use super::{BodyKind, OperationName, S3Operation};
+use super::{BodyKind, KeyEncoding, OperationName, S3Operation};
 use crate::acl::RequestedAcl;
 use crate::checksum::{ChecksumValue, ExpectedChecksum, ObjectChecksum, parse_checksum_type};
 use crate::condition::read_precondition;
+use crate::dialect::Dialect;
 use crate::encryption::{RequestedEncryption, ShownEncryption};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::lifecycle::RemovalNotice;
-use crate::limits::{COMPLETE_BODY_BYTES_MAX, PART_NUMBER_MAX};
+use crate::limits::{COMPLETE_BODY_BYTES_MAX, OSS_PART_BYTES_MIN, PART_BYTES_MIN, PART_NUMBER_MAX};
+use crate::oss::overwrite::Overwrite;
 use crate::range::PartNumber;
 use crate::response::checksum_fields::checksum_elements;
-use crate::response::{IntoResponse, Response};
+use crate::response::{InBothDialects, Response};
 use crate::xml::{Document, XmlWriter, invalid_value, missing, too_many};
+
+const COMPLETE_ALL: &str = "x-oss-complete-all";
 
 /// Turns the parts of an upload into an object. The body lists the parts ([`CompletedPart::parse_list`]).
 #[derive(Clone, PartialEq, Debug)]
@@ -33,6 +37,12 @@ pub struct CompleteMultipartUpload {
     pub checksum_type: Option<ChecksumType>,
     /// Expected size of the object in bytes.
     pub object_size: Option<u64>,
+    pub overwrite: Overwrite,
+    /// The smallest size of every part but the last.
+    pub part_bytes_min: u64,
+    /// `x-oss-complete-all`: the object gets all uploaded parts, and the body lists none.
+    pub takes_all_parts: bool,
+    encoding: KeyEncoding,
     /// Replaces the ACL that the upload was begun with.
     pub acl: RequestedAcl,
     /// The upload's encryption settings, if the client sends them again with this request.
@@ -64,6 +74,14 @@ impl S3Operation for CompleteMultipartUpload {
             checksum: ObjectChecksum::sent_with_complete(request.headers.all())?,
             checksum_type: kind.map(parse_checksum_type).transpose()?,
             object_size: size.transpose()?,
+            overwrite: Overwrite::of_headers(request.headers)?,
+            part_bytes_min: if request.dialect() == Dialect::Oss { OSS_PART_BYTES_MIN } else { PART_BYTES_MIN },
+            takes_all_parts: match request.headers.nonempty(COMPLETE_ALL)? {
+                None => false,
+                Some("yes") => true,
+                Some(text) => return Err(S3Error::invalid_argument(COMPLETE_ALL, text, "The only value is yes")),
+            },
+            encoding: KeyEncoding::parse(request)?,
             acl: RequestedAcl::of_completion(request.headers)?,
             encryption: RequestedEncryption::of_headers(request.headers),
         })
@@ -83,6 +101,17 @@ impl S3Operation for CompleteMultipartUpload {
 
     fn has_customer_key(&self) -> bool {
         self.encryption.customer_key().is_some()
+    }
+}
+
+impl CompleteMultipartUpload {
+    /// Reads the body. The list is empty only if the request takes all parts.
+    pub fn listed_parts(&self, body: &[u8]) -> Result<Vec<CompletedPart>, S3Error> {
+        match (self.takes_all_parts, body.is_empty()) {
+            (false, _) => CompletedPart::parse_list(body),
+            (true, true) => Ok(Vec::new()),
+            (true, false) => Err(S3Error::invalid_argument(COMPLETE_ALL, "yes", "The body must be empty")),
+        }
     }
 }
 
@@ -170,6 +199,7 @@ pub struct CompleteMultipartUploadOutput {
     pub location: String,
     pub etag: ETag,
     pub checksum: Option<ObjectChecksum>,
+    pub crc64: Option<u64>,
     /// `None` in a bucket without versioning.
     pub version_id: Option<VersionId>,
     /// `None` if the object is not encrypted.
@@ -178,19 +208,25 @@ pub struct CompleteMultipartUploadOutput {
     pub expiration: Option<RemovalNotice>,
 }
 
-impl IntoResponse for CompleteMultipartUploadOutput {
+impl InBothDialects for CompleteMultipartUploadOutput {
     /// Builds the response. Completing an upload can take a long time, so the gateway might have started to answer
     /// already: it sends the headers, the XML declaration ([`crate::xml::DECLARATION`]) and then spaces that keep the
     /// connection alive. In that case the gateway sends only the rest of this document.
-    fn into_response(self) -> Response {
+    fn write(self, dialect: Dialect) -> Response {
         let request = &self.request;
-        let mut xml = XmlWriter::new("CompleteMultipartUploadResult");
-        xml.text("Location", &self.location).text("Bucket", request.bucket.as_str()).text("Key", request.key.as_str());
+        let mut xml = XmlWriter::in_dialect("CompleteMultipartUploadResult", dialect);
+        xml.text("Location", &self.location)
+            .text("Bucket", request.bucket.as_str())
+            .key("Key", request.key.as_str(), request.encoding)
+            .encoding_type(request.encoding);
         xml.etag(&self.etag);
-        if let Some(checksum) = &self.checksum {
+        if let (Dialect::S3, Some(checksum)) = (dialect, &self.checksum) {
             checksum_elements(&mut xml, checksum);
         }
         let mut response = Response::document(xml);
+        if dialect == Dialect::Oss {
+            response.head.show_crc64(self.crc64);
+        }
         response.head.show_version(self.version_id);
         response.head.show_encryption(self.encryption.as_ref());
         response.head.show_expiration(self.expiration.as_ref());
@@ -272,6 +308,7 @@ mod tests {
             panic!("complete")
         };
         let output = CompleteMultipartUploadOutput {
+            crc64: None,
             expiration: None,
             request: complete,
             location: "http://h/bkt/k".into(),

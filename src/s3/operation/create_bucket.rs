@@ -1,6 +1,6 @@
 //! `CreateBucket`: `PUT /b`
 
-use cairn_types::s3::ObjectOwnership;
+use cairn_types::s3::{ObjectOwnership, StorageClass};
 use cairn_types::{BucketName, ObjectKey};
 use http::StatusCode;
 
@@ -9,8 +9,10 @@ use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::acl::RequestedAcl;
 use crate::configuration::parse_ownership_header;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
+use crate::oss::bucket::parse_configuration;
 use crate::response::{IntoResponse, Response};
 use crate::tagging::{TagHolder, TagSet, parse_tags};
 use crate::xml::{Document, unexpected};
@@ -24,6 +26,7 @@ pub struct CreateBucket {
     pub acl: RequestedAcl,
     /// `x-amz-bucket-object-lock-enabled`: objects can be locked. This also turns versioning on.
     pub object_lock: bool,
+    dialect: Dialect,
 }
 
 impl S3Operation for CreateBucket {
@@ -42,6 +45,7 @@ impl S3Operation for CreateBucket {
             object_ownership: ownership.map(parse_ownership_header).transpose()?,
             acl: RequestedAcl::of_new_bucket(request.headers)?,
             object_lock: object_lock(request)?,
+            dialect: request.dialect(),
         })
     }
 
@@ -62,6 +66,26 @@ impl S3Operation for CreateBucket {
     }
 }
 
+impl CreateBucket {
+    /// Reads the body.
+    pub fn configuration(&self, body: &[u8]) -> Result<CreateBucketConfiguration, S3Error> {
+        match self.dialect {
+            Dialect::S3 => CreateBucketConfiguration::parse(body),
+            Dialect::Oss => parse_configuration(body),
+        }
+    }
+
+    /// Returns whether the request succeeds for a bucket that the caller already owns.
+    pub fn is_repeatable_in(&self, region: &str) -> bool {
+        self.dialect == Dialect::Oss || region == "us-east-1"
+    }
+
+    /// Returns whether a repeated request replaces the bucket's ACL. In S3 it does so even if it names no ACL.
+    pub fn resets_acl(&self) -> bool {
+        self.dialect == Dialect::S3 || self.acl != RequestedAcl::Unspecified
+    }
+}
+
 fn object_lock(request: RequestParameters<'_>) -> Result<bool, S3Error> {
     let name = "x-amz-bucket-object-lock-enabled";
     match request.headers.nonempty(name)? {
@@ -78,6 +102,7 @@ pub struct CreateBucketConfiguration {
     /// `LocationConstraint`. `None` if the element is absent or empty.
     pub location: Option<String>,
     pub tags: TagSet,
+    pub default_class: StorageClass,
 }
 
 impl CreateBucketConfiguration {
@@ -105,7 +130,7 @@ impl CreateBucketConfiguration {
         }
         document.finish()?;
         let tags = TagSet::new(TagHolder::Bucket, tags.unwrap_or_default())?;
-        Ok(Self { location: location.filter(|text| !text.is_empty()), tags })
+        Ok(Self { location: location.filter(|text| !text.is_empty()), tags, ..Self::default() })
     }
 
     /// Checks that the requested region, if any, is this cluster's region.

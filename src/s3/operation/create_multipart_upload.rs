@@ -5,7 +5,7 @@ use cairn_types::{BucketName, ObjectKey, UploadId};
 
 use super::arguments::{ObjectSettings, RequestParameters};
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
-use super::{BodyKind, OperationName, S3Operation};
+use super::{BodyKind, KeyEncoding, OperationName, S3Operation};
 use crate::checksum::UploadChecksum;
 use crate::condition::read_precondition;
 use crate::encryption::ShownEncryption;
@@ -28,6 +28,7 @@ pub struct CreateMultipartUpload {
     pub settings: ObjectSettings,
     /// Kind of checksum that the object will have.
     pub checksum: Option<UploadChecksum>,
+    encoding: KeyEncoding,
 }
 
 impl S3Operation for CreateMultipartUpload {
@@ -61,6 +62,7 @@ impl S3Operation for CreateMultipartUpload {
             tags: request.tags()?,
             settings: ObjectSettings::parse(request)?,
             checksum: UploadChecksum::from_headers(all)?,
+            encoding: KeyEncoding::parse(request)?,
         })
     }
 
@@ -95,7 +97,9 @@ impl IntoResponse for CreateMultipartUploadOutput {
     fn into_response(self) -> Response {
         let request = &self.request;
         let mut xml = XmlWriter::new("InitiateMultipartUploadResult");
-        xml.text("Bucket", request.bucket.as_str()).text("Key", request.key.as_str());
+        xml.text("Bucket", request.bucket.as_str())
+            .key("Key", request.key.as_str(), request.encoding)
+            .encoding_type(request.encoding);
         xml.value("UploadId", self.upload_id);
         let mut response = Response::document(xml);
         if let Some(checksum) = &request.checksum {

@@ -1,17 +1,19 @@
 //! `DeleteObjects`: `POST /b?delete`
 
 use cairn_types::{BucketName, ObjectKey, VersionId};
+use http::StatusCode;
 
 use super::arguments::{RequestParameters, version_id};
 use super::routing::{GuardedHeaders, S3Route};
-use super::{BodyKind, OperationName, S3Operation};
+use super::{BodyKind, KeyEncoding, OperationName, S3Operation};
 use crate::address::parse_key;
 use crate::checksum::{BodyChecksum, ContentMd5};
 use crate::condition::{DeletePreconditions, ETagMatch};
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{DELETE_OBJECTS_BODY_BYTES_MAX, DELETE_OBJECTS_MAX};
 use crate::lock::GovernanceBypass;
-use crate::response::{IntoResponse, Response};
+use crate::response::{InBothDialects, Response};
 use crate::xml::{Document, XmlWriter, missing, too_many};
 
 /// Deletes up to 1,000 objects. The body lists them ([`DeleteTargets::parse`]).
@@ -25,6 +27,9 @@ pub struct DeleteObjects {
     /// Whether the caller asks to override a retention (a lock that protects a version until a date). Only a retention
     /// in governance mode, the weaker of the two modes, can be overridden.
     pub bypass: GovernanceBypass,
+    encoding: KeyEncoding,
+    /// Whether the answer lists the keys that were not deleted. OSS's SDKs would overlook them.
+    lists_failures: bool,
 }
 
 impl S3Operation for DeleteObjects {
@@ -41,10 +46,20 @@ impl S3Operation for DeleteObjects {
         let checksum = BodyChecksum::from_headers(request.headers.all())?;
         // Require a checksum, because a flipped bit in this body could delete the wrong object.
         if content_md5.is_none() && checksum.is_none() {
+            if request.dialect() == Dialect::Oss {
+                return Err(S3Error::with_message(S3ErrorCode::InvalidDigest, "This request needs Content-MD5"));
+            }
             let message = "Missing required header for this request: Content-MD5 OR x-amz-checksum-*";
             return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
         }
-        Ok(Self { bucket, content_md5, checksum, bypass: GovernanceBypass::of_headers(request.headers)? })
+        Ok(Self {
+            bucket,
+            content_md5,
+            checksum,
+            bypass: GovernanceBypass::of_headers(request.headers)?,
+            encoding: KeyEncoding::parse(request)?,
+            lists_failures: request.dialect() == Dialect::S3,
+        })
     }
 
     fn bucket(&self) -> Option<&BucketName> {
@@ -61,6 +76,24 @@ impl S3Operation for DeleteObjects {
 
     fn has_customer_key(&self) -> bool {
         false
+    }
+}
+
+impl DeleteObjects {
+    /// Returns the answer. If the answer cannot list failures, the first of them becomes the error of the request.
+    pub fn answer(&self, quiet: bool, results: Vec<DeleteResult>) -> Result<DeleteObjectsOutput, S3Error> {
+        let mut failures = results.iter().filter_map(|result| match &result.outcome {
+            DeleteOutcome::Failed(error) => Some((&result.key, error)),
+            DeleteOutcome::Deleted { .. } => None,
+        });
+        if !self.lists_failures
+            && let Some((key, error)) = failures.next()
+        {
+            let (count, total) = (1 + failures.count(), results.len());
+            let message = format!("Deleting failed for {count} of {total} keys, first for {key:?}: {}", error.message);
+            return Err(S3Error::with_message(Dialect::Oss.error_code(error), message));
+        }
+        Ok(DeleteObjectsOutput { quiet, results, encoding: self.encoding })
     }
 }
 
@@ -173,6 +206,7 @@ pub struct DeleteObjectsOutput {
     /// Whether the response lists only failures.
     pub quiet: bool,
     pub results: Vec<DeleteResult>,
+    pub encoding: KeyEncoding,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -195,22 +229,30 @@ pub enum DeleteOutcome {
     Failed(S3Error),
 }
 
-impl IntoResponse for DeleteObjectsOutput {
+impl InBothDialects for DeleteObjectsOutput {
     /// Builds the response. Its status is 200 even if deletions failed.
-    fn into_response(self) -> Response {
-        let mut xml = XmlWriter::new("DeleteResult");
+    fn write(self, dialect: Dialect) -> Response {
+        if self.quiet && dialect == Dialect::Oss {
+            return Response::empty(StatusCode::OK);
+        }
+        let mut xml = XmlWriter::in_dialect("DeleteResult", dialect);
+        xml.encoding_type(self.encoding);
         for result in &self.results {
             match &result.outcome {
                 DeleteOutcome::Deleted { .. } if self.quiet => {}
                 DeleteOutcome::Deleted { marker } => {
-                    xml.open("Deleted").text("Key", &result.key).optional("VersionId", result.version_id.as_deref());
+                    xml.open("Deleted")
+                        .key("Key", &result.key, self.encoding)
+                        .optional("VersionId", result.version_id.as_deref());
                     if let Some(marker) = marker {
                         xml.text("DeleteMarker", "true").value("DeleteMarkerVersionId", marker);
                     }
                     xml.close();
                 }
                 DeleteOutcome::Failed(error) => {
-                    xml.open("Error").text("Key", &result.key).optional("VersionId", result.version_id.as_deref());
+                    xml.open("Error")
+                        .key("Key", &result.key, self.encoding)
+                        .optional("VersionId", result.version_id.as_deref());
                     xml.text("Code", error.code.as_str()).text("Message", &error.message).close();
                 }
             }
@@ -299,7 +341,8 @@ mod tests {
             result("d", denied),
         ];
         let error = "<Error><Key>d</Key><Code>AccessDenied</Code><Message>Access Denied</Message></Error>";
-        let loud = DeleteObjectsOutput { quiet: false, results: results.clone() }.into_response();
+        let loud = DeleteObjectsOutput { quiet: false, encoding: super::KeyEncoding::Plain, results: results.clone() }
+            .into_response();
         assert_eq!(
             loud.bare(),
             format!(
@@ -308,7 +351,7 @@ mod tests {
                  <DeleteMarkerVersionId>null</DeleteMarkerVersionId></Deleted>{error}</DeleteResult>"
             )
         );
-        let quiet = DeleteObjectsOutput { quiet: true, results }.into_response();
+        let quiet = DeleteObjectsOutput { quiet: true, encoding: super::KeyEncoding::Plain, results }.into_response();
         assert_eq!(quiet.bare(), format!("<DeleteResult>{error}</DeleteResult>"));
     }
 

@@ -6,6 +6,7 @@ use super::arguments::RequestParameters;
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::error::S3Error;
+use crate::oss::bucket::location_of;
 use crate::response::{IntoResponse, Response};
 use crate::xml::XmlWriter;
 
@@ -57,6 +58,10 @@ impl IntoResponse for GetBucketLocationOutput {
         let mut xml = XmlWriter::new("LocationConstraint");
         xml.content(region);
         Response::document(xml)
+    }
+
+    fn into_oss_response(self) -> Response {
+        Self { region: location_of(&self.region) }.into_response()
     }
 }
 

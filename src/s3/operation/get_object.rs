@@ -13,7 +13,7 @@ use crate::dialect::Dialect;
 use crate::encryption::CustomerKey;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{format_http_date, parse_date, write_standard_headers};
-use crate::oss::object_headers::write_object_headers;
+use crate::oss::object_headers::{ReadStyle, keep_brief_headers, write_object_headers};
 use crate::range::{ByteRange, PartNumber, RequestRange};
 use crate::response::checksum_fields::{checksum_headers, part_checksum_header};
 use crate::response::{IntoResponse, ObjectFacts, PartFacts, Response, ResponseBody, ResponseHead};
@@ -72,6 +72,7 @@ pub struct ObjectRead {
     /// The customer's key (SSE-C) that decrypts the object.
     pub customer_key: Option<CustomerKey>,
     pub(crate) dialect: Dialect,
+    pub(crate) style: ReadStyle,
 }
 
 impl ObjectRead {
@@ -90,6 +91,7 @@ impl ObjectRead {
             checksum_mode: ChecksumMode::parse(request)?,
             customer_key: CustomerKey::of_headers(request.headers)?,
             dialect: request.dialect(),
+            style: ReadStyle::parse(request)?,
         })
     }
 }
@@ -269,7 +271,15 @@ impl ObjectRead {
         for (name, value) in self.overrides.headers() {
             head.headers.insert(name.clone(), value.clone());
         }
+        if self.style.is_brief {
+            keep_brief_headers(&mut head);
+        }
         Ok(GetObjectOutput { head, bytes: selected.bytes })
+    }
+
+    /// Returns whether the answer has the object's CRC64-ECMA, if that is known.
+    pub fn shows_crc64(&self) -> bool {
+        self.dialect == Dialect::Oss
     }
 
     fn select(
@@ -282,7 +292,7 @@ impl ObjectRead {
             read.if_range.as_ref().is_none_or(|condition| condition.holds(&object.etag, object.last_modified))
         };
         match (self.selection, object.parts_count) {
-            (RequestedBytes::Range(range), _) if if_range_holds(self) => {
+            (RequestedBytes::Range(range), _) if if_range_holds(self) && self.style.obeys(range, object.size) => {
                 Ok(Selected { bytes: range.resolve(object.size)?, is_partial: true, part: None })
             }
             (RequestedBytes::Whole | RequestedBytes::Range(_), _) => {

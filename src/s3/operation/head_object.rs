@@ -1,4 +1,4 @@
-//! `HeadObject`: `HEAD /b/k`
+//! `HeadObject`: `HEAD /b/k`, and OSS's `GetObjectMeta`: `HEAD /b/k?objectMeta`
 
 use cairn_types::{BucketName, ObjectKey};
 
@@ -16,7 +16,7 @@ pub struct HeadObject {
 
 impl S3Operation for HeadObject {
     const NAME: OperationName<Self> = OperationName::Api("HeadObject");
-    const ROUTE: S3Route = S3Route::HEAD;
+    const ROUTE: S3Route = S3Route::HEAD.optional_sub_resource("objectMeta");
     const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::CustomerKey]);
     const IS_WRITE: bool = false;
 

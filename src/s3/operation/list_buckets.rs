@@ -1,12 +1,15 @@
 //! `ListBuckets`: `GET /`
 
+use cairn_types::s3::StorageClass;
 use cairn_types::{BucketName, ObjectKey, UnixMillis};
 
 use super::arguments::{PageStart, RequestParameters, parse_count};
 use super::routing::{GuardedHeaders, S3Route, ServiceRoot};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::limits::LIST_BUCKETS_MAX;
+use crate::oss::bucket::write_bucket;
 use crate::response::{IntoResponse, Owner, Response};
 use crate::xml::XmlWriter;
 
@@ -41,10 +44,18 @@ impl S3Operation for ListBuckets {
         if request.query.has("Action") {
             return Err(S3Error::not_implemented_parameter("Action"));
         }
+        let prefix = request.query.get("prefix").unwrap_or("").to_owned();
+        if request.dialect() == Dialect::Oss {
+            let position = request.query.nonempty("marker").map(|name| PageStart::AfterKey(name.to_owned()));
+            return match request.max_keys()? {
+                0 => Err(S3Error::invalid_argument("max-keys", "0", "max-keys must be at least 1")),
+                max_buckets => Ok(Self { prefix, region: None, position, max_buckets, is_paged: true }),
+            };
+        }
         let max = request.query.nonempty("max-buckets");
         let token = request.query.nonempty("continuation-token");
         Ok(Self {
-            prefix: request.query.get("prefix").unwrap_or("").to_owned(),
+            prefix,
             region: request.query.nonempty("bucket-region").map(str::to_owned),
             position: token.map(|token| PageStart::from_token(token, "")).transpose()?,
             max_buckets: max.map_or(Ok(LIST_BUCKETS_MAX), parse_max_buckets)?,
@@ -91,6 +102,8 @@ pub struct ListBucketsOutput {
     pub request: ListBuckets,
     /// The caller's account.
     pub owner: Owner,
+    /// The host and port at which the client has reached the service.
+    pub endpoint: String,
     /// Ordered by name.
     pub buckets: Vec<BucketEntry>,
     pub is_truncated: bool,
@@ -102,6 +115,7 @@ pub struct BucketEntry {
     /// Time of the bucket's creation.
     pub created: UnixMillis,
     pub region: String,
+    pub default_class: StorageClass,
 }
 
 impl IntoResponse for ListBucketsOutput {
@@ -123,6 +137,21 @@ impl IntoResponse for ListBucketsOutput {
         }
         Response::document(xml)
     }
+
+    fn into_oss_response(self) -> Response {
+        let request = &self.request;
+        let mut xml = XmlWriter::in_dialect("ListAllMyBucketsResult", Dialect::Oss);
+        xml.text("Prefix", &request.prefix).text("Marker", request.position.as_ref().map_or("", PageStart::as_str));
+        xml.value("MaxKeys", request.max_buckets).value("IsTruncated", self.is_truncated);
+        xml.optional("NextMarker", self.buckets.last().filter(|_| self.is_truncated).map(|last| last.name.as_str()));
+        self.owner.write(&mut xml, "Owner");
+        xml.open("Buckets");
+        for bucket in &self.buckets {
+            write_bucket(xml.open("Bucket"), bucket, &self.endpoint);
+            xml.close();
+        }
+        Response::document(xml)
+    }
 }
 
 #[cfg(test)]
@@ -141,12 +170,18 @@ mod tests {
             panic!("buckets")
         };
         let bucket = BucketEntry {
+            default_class: super::StorageClass::Standard,
             name: BucketName::parse("bkt").expect("name"),
             created: UnixMillis(0),
             region: "eu-1".into(),
         };
-        let output =
-            ListBucketsOutput { request: listing, owner: Owner::example(), buckets: vec![bucket], is_truncated: true };
+        let output = ListBucketsOutput {
+            request: listing,
+            endpoint: String::new(),
+            owner: Owner::example(),
+            buckets: vec![bucket],
+            is_truncated: true,
+        };
         let token = ListBuckets::token_after("bkt");
         assert_eq!(
             output.into_response().bare(),

@@ -7,10 +7,11 @@ use super::arguments::{KeyEncoding, ListScope, PageStart, RequestParameters};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::checksum::UploadChecksum;
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::limits::LIST_ENTRIES_MAX;
 use crate::response::list_entries::{ENTRY_BYTES, write_common_prefix, write_scope};
-use crate::response::{IntoResponse, Owner, Response};
+use crate::response::{InBothDialects, Owner, Response};
 use crate::xml::XmlWriter;
 
 /// Lists the multipart uploads that are still in progress, ordered by key, then by start time.
@@ -106,11 +107,11 @@ pub struct UploadEntry {
     pub storage_class: StorageClass,
 }
 
-impl IntoResponse for ListMultipartUploadsOutput {
-    fn into_response(self) -> Response {
+impl InBothDialects for ListMultipartUploadsOutput {
+    fn write(self, dialect: Dialect) -> Response {
         let request = &self.request;
         let (scope, encoding) = (&request.scope, request.scope.encoding);
-        let mut xml = XmlWriter::new("ListMultipartUploadsResult");
+        let mut xml = XmlWriter::in_dialect("ListMultipartUploadsResult", dialect);
         xml.text("Bucket", request.bucket.as_str()).key("KeyMarker", &request.key_marker, encoding);
         xml.text("UploadIdMarker", &request.upload_id_marker);
         match self.entries.last().filter(|_| self.is_truncated) {
@@ -120,7 +121,9 @@ impl IntoResponse for ListMultipartUploadsOutput {
             Some(UploadListEntry::CommonPrefix(prefix)) => {
                 xml.key("NextKeyMarker", prefix, encoding).text("NextUploadIdMarker", "");
             }
-            None => {}
+            None => {
+                xml.empty_in_oss("NextKeyMarker").empty_in_oss("NextUploadIdMarker");
+            }
         }
         xml.key("Prefix", &scope.prefix, encoding);
         write_scope(&mut xml, scope);
@@ -145,7 +148,7 @@ impl UploadEntry {
         xml.open("Upload").key("Key", &self.key, encoding).value("UploadId", self.upload_id);
         self.initiator.write(xml, "Initiator");
         self.owner.write(xml, "Owner");
-        xml.text("StorageClass", self.storage_class.as_str()).value("Initiated", self.initiated);
+        xml.storage_class(self.storage_class).time("Initiated", self.initiated);
         if let Some(checksum) = &self.checksum {
             xml.text("ChecksumAlgorithm", checksum.algorithm().as_str()).text("ChecksumType", checksum.kind().as_str());
         }

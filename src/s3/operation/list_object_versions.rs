@@ -5,10 +5,10 @@ use cairn_types::{BucketName, ObjectKey, UnixMillis, VersionId};
 use super::arguments::{KeyEncoding, ListScope, PageStart, RequestParameters, invalid_version_id};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
-use crate::limits::LIST_ENTRIES_MAX;
 use crate::response::list_entries::{ENTRY_BYTES, write_common_prefix, write_object, write_scope};
-use crate::response::{IntoResponse, ObjectEntry, Owner, Response};
+use crate::response::{InBothDialects, ObjectEntry, Owner, Response};
 use crate::xml::XmlWriter;
 
 /// Lists versions and delete markers, ordered by key, then newest first.
@@ -51,7 +51,7 @@ impl S3Operation for ListObjectVersions {
             scope: ListScope::parse(request)?,
             key_marker,
             version_id_marker: version_id_marker.map(parse).transpose()?,
-            max_keys: request.count("max-keys", LIST_ENTRIES_MAX)?,
+            max_keys: request.max_keys()?,
             with_metadata: request.is_true("metadata"),
         })
     }
@@ -114,11 +114,11 @@ pub enum VersionEntry {
     },
 }
 
-impl IntoResponse for ListObjectVersionsOutput {
-    fn into_response(self) -> Response {
+impl InBothDialects for ListObjectVersionsOutput {
+    fn write(self, dialect: Dialect) -> Response {
         let request = &self.request;
         let (scope, encoding) = (&request.scope, request.scope.encoding);
-        let mut xml = XmlWriter::new("ListVersionsResult");
+        let mut xml = XmlWriter::in_dialect("ListVersionsResult", dialect);
         xml.text("Name", request.bucket.as_str()).key("Prefix", &scope.prefix, encoding);
         xml.key("KeyMarker", &request.key_marker, encoding);
         match &request.version_id_marker {
@@ -155,7 +155,7 @@ impl ListObjectVersionsOutput {
                     .value("NextVersionIdMarker", self.next_id.clone().unwrap_or(id));
             }
             Some(VersionListEntry::CommonPrefix(prefix)) => {
-                xml.key("NextKeyMarker", prefix, encoding);
+                xml.key("NextKeyMarker", prefix, encoding).empty_in_oss("NextVersionIdMarker");
             }
             None => {}
         }
@@ -179,7 +179,7 @@ impl VersionEntry {
             }
             Self::DeleteMarker { version_id, is_latest, key, last_modified, owner } => {
                 xml.open("DeleteMarker").key("Key", key, encoding);
-                xml.value("VersionId", version_id).value("IsLatest", is_latest).value("LastModified", last_modified);
+                xml.value("VersionId", version_id).value("IsLatest", is_latest).time("LastModified", *last_modified);
                 if let Some(owner) = owner {
                     owner.write(xml, "Owner");
                 }

@@ -5,10 +5,10 @@ use cairn_types::{BucketName, ObjectKey};
 use super::arguments::{ListScope, PageStart, RequestParameters};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
-use crate::limits::LIST_ENTRIES_MAX;
 use crate::response::list_entries::{write_entries, write_scope};
-use crate::response::{IntoResponse, ListEntry, Response};
+use crate::response::{InBothDialects, ListEntry, Response};
 use crate::xml::XmlWriter;
 
 /// Lists keys in order. In this older form of S3's listing, the client gets the next page by sending the last key that
@@ -39,7 +39,7 @@ impl S3Operation for ListObjects {
             bucket,
             scope: ListScope::parse(request)?,
             marker: request.query.get("marker").unwrap_or("").to_owned(),
-            max_keys: request.count("max-keys", LIST_ENTRIES_MAX)?,
+            max_keys: request.max_keys()?,
         })
     }
 
@@ -75,16 +75,17 @@ pub struct ListObjectsOutput {
     pub is_truncated: bool,
 }
 
-impl IntoResponse for ListObjectsOutput {
+impl InBothDialects for ListObjectsOutput {
     /// Builds the response. As in S3, it has a `NextMarker` only if the request has a delimiter. Otherwise the client
     /// takes the last key as its next marker.
-    fn into_response(self) -> Response {
+    fn write(self, dialect: Dialect) -> Response {
         let request = &self.request;
         let (scope, encoding) = (&request.scope, request.scope.encoding);
-        let mut xml = XmlWriter::new("ListBucketResult");
+        let mut xml = XmlWriter::in_dialect("ListBucketResult", dialect);
         xml.text("Name", request.bucket.as_str()).key("Prefix", &scope.prefix, encoding);
         xml.key("Marker", &request.marker, encoding);
-        if let (true, Some(_), Some(last)) = (self.is_truncated, &scope.delimiter, self.entries.last()) {
+        let names_next = self.is_truncated && (scope.delimiter.is_some() || dialect == Dialect::Oss);
+        if let Some(last) = self.entries.last().filter(|_| names_next) {
             xml.key("NextMarker", last.position().as_str(), encoding);
         }
         xml.value("MaxKeys", request.max_keys);

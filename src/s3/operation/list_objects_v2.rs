@@ -5,10 +5,10 @@ use cairn_types::{BucketName, ObjectKey};
 use super::arguments::{ListScope, PageStart, RequestParameters};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
-use crate::limits::LIST_ENTRIES_MAX;
 use crate::response::list_entries::{write_entries, write_scope};
-use crate::response::{IntoResponse, ListEntry, Response};
+use crate::response::{InBothDialects, ListEntry, Response};
 use crate::xml::XmlWriter;
 
 /// Lists keys in order. In this newer form of S3's listing, each response has a token that selects the next page.
@@ -50,7 +50,7 @@ impl S3Operation for ListObjectsV2 {
             start_after: request.query.get("start-after").map(str::to_owned),
             continuation_token: token.map(str::to_owned),
             token_position: token.filter(|token| !token.is_empty()).map(from_token).transpose()?,
-            max_keys: request.count("max-keys", LIST_ENTRIES_MAX)?,
+            max_keys: request.max_keys()?,
             fetch_owner: request.is_true("fetch-owner"),
             with_metadata: request.is_true("metadata"),
             bucket,
@@ -99,11 +99,11 @@ pub struct ListObjectsV2Output {
     pub resume: Option<PageStart>,
 }
 
-impl IntoResponse for ListObjectsV2Output {
-    fn into_response(self) -> Response {
+impl InBothDialects for ListObjectsV2Output {
+    fn write(self, dialect: Dialect) -> Response {
         let request = &self.request;
         let (scope, encoding) = (&request.scope, request.scope.encoding);
-        let mut xml = XmlWriter::new("ListBucketResult");
+        let mut xml = XmlWriter::in_dialect("ListBucketResult", dialect);
         xml.text("Name", request.bucket.as_str()).key("Prefix", &scope.prefix, encoding);
         if let Some(start_after) = &request.start_after {
             xml.key("StartAfter", start_after, encoding);

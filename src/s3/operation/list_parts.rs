@@ -7,13 +7,14 @@ use super::arguments::{KeyEncoding, ListScope, RequestParameters, parse_count};
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::checksum::{ChecksumValue, UploadChecksum};
+use crate::dialect::Dialect;
 use crate::encryption::CustomerKey;
 use crate::error::S3Error;
 use crate::lifecycle::RemovalNotice;
 use crate::limits::LIST_ENTRIES_MAX;
 use crate::range::PartNumber;
 use crate::response::checksum_fields::part_checksum_element;
-use crate::response::{IntoResponse, Owner, Response};
+use crate::response::{InBothDialects, Owner, Response};
 use crate::xml::XmlWriter;
 
 /// Lists the parts of a multipart upload that is still in progress, ordered by number.
@@ -29,6 +30,8 @@ pub struct ListParts {
     /// The customer's key (SSE-C) of the upload. A listing needs it because the checksums of the parts are stored
     /// encrypted.
     pub customer_key: Option<CustomerKey>,
+    /// Whether each part is listed with its CRC64-ECMA, from which an SDK resumes its check of an upload.
+    pub shows_crc64: bool,
 }
 
 impl S3Operation for ListParts {
@@ -50,6 +53,7 @@ impl S3Operation for ListParts {
             max_parts: request.count("max-parts", LIST_ENTRIES_MAX)?,
             encoding: ListScope::parse(request)?.encoding,
             customer_key: CustomerKey::of_headers(request.headers)?,
+            shows_crc64: request.dialect() == Dialect::Oss,
         })
     }
 
@@ -95,26 +99,33 @@ pub struct PartEntry {
     /// In bytes.
     pub size: u64,
     pub checksum: Option<ChecksumValue>,
+    pub crc64: Option<u64>,
 }
 
-impl IntoResponse for ListPartsOutput {
-    fn into_response(self) -> Response {
+impl InBothDialects for ListPartsOutput {
+    fn write(self, dialect: Dialect) -> Response {
         let request = &self.request;
-        let mut xml = XmlWriter::new("ListPartsResult");
+        let mut xml = XmlWriter::in_dialect("ListPartsResult", dialect);
         xml.text("Bucket", request.bucket.as_str()).key("Key", request.key.as_str(), request.encoding);
         xml.value("UploadId", request.upload_id);
         self.initiator.write(&mut xml, "Initiator");
         self.owner.write(&mut xml, "Owner");
-        xml.text("StorageClass", self.storage_class.as_str()).value("PartNumberMarker", request.part_number_marker);
+        xml.storage_class(self.storage_class).value("PartNumberMarker", request.part_number_marker);
         let last = self.parts.last().map_or(request.part_number_marker, |part| u32::from(part.number.get()));
-        if self.is_truncated {
+        if dialect == Dialect::Oss {
+            xml.encoding_type(request.encoding);
+        }
+        if self.is_truncated || dialect == Dialect::Oss {
             xml.value("NextPartNumberMarker", last);
         }
         xml.value("MaxParts", request.max_parts).value("IsTruncated", self.is_truncated);
         for part in &self.parts {
-            xml.open("Part").value("PartNumber", part.number.get()).value("LastModified", part.last_modified);
+            xml.open("Part").value("PartNumber", part.number.get()).time("LastModified", part.last_modified);
             xml.etag(&part.etag).value("Size", part.size);
             part_checksum_element(&mut xml, part.checksum.as_ref());
+            if let Some(crc) = part.crc64.filter(|_| request.shows_crc64) {
+                xml.value("HashCrc64ecma", crc);
+            }
             xml.close();
         }
         if let Some(checksum) = &self.checksum {
@@ -147,6 +158,7 @@ mod tests {
         let target = format!("/bkt/k?uploadId={upload_id}&part-number-marker=1");
         let Operation::ListParts(listing) = request(&Method::GET, &target, &[]) else { panic!("parts") };
         let part = PartEntry {
+            crc64: None,
             number: PartNumber::new(2).expect("a number"),
             last_modified: UnixMillis(0),
             etag: ETag::new("e"),

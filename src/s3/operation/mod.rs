@@ -37,7 +37,9 @@ mod delete_object_tagging;
 mod delete_objects;
 mod get_bucket_acl;
 mod get_bucket_configuration;
+mod get_bucket_info;
 mod get_bucket_location;
+mod get_bucket_stat;
 mod get_object;
 mod get_object_acl;
 mod get_object_attributes;
@@ -144,6 +146,8 @@ macro_rules! with_operations {
             create_bucket::{CreateBucket, CreateBucketConfiguration, CreateBucketOutput},
             head_bucket::{HeadBucket, HeadBucketOutput},
             delete_bucket::{DeleteBucket},
+            get_bucket_info::{GetBucketInfo, GetBucketInfoOutput},
+            get_bucket_stat::{GetBucketStat, GetBucketStatOutput},
             get_bucket_location::{GetBucketLocation, GetBucketLocationOutput},
             get_bucket_acl::{GetBucketAcl},
             put_bucket_acl::{PutBucketAcl},

@@ -9,6 +9,7 @@ use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::checksum::{BodyChecksum, ContentMd5, ObjectChecksum};
 use crate::condition::read_precondition;
+use crate::dialect::Dialect;
 use crate::encryption::ShownEncryption;
 use crate::error::S3Error;
 use crate::header::{RequestHeaders, UserMetadata, check_header_names, read_standard_headers};
@@ -16,7 +17,7 @@ use crate::lifecycle::RemovalNotice;
 use crate::lock::RequestedLock;
 use crate::query::Query;
 use crate::response::checksum_fields::checksum_headers;
-use crate::response::{IntoResponse, Response};
+use crate::response::{InBothDialects, Response};
 use crate::tagging::TagSet;
 
 /// Writes an object, or appends to one, with the bytes of one body.
@@ -147,6 +148,8 @@ fn write_offset(request: RequestParameters<'_>) -> Result<Option<u64>, S3Error> 
 pub struct PutObjectOutput {
     pub etag: ETag,
     pub checksum: Option<ObjectChecksum>,
+    /// The CRC64-ECMA of the whole object.
+    pub crc64: Option<u64>,
     /// `None` in a bucket without versioning.
     pub version_id: Option<VersionId>,
     /// `None` if the object is not encrypted.
@@ -157,10 +160,13 @@ pub struct PutObjectOutput {
     pub expiration: Option<RemovalNotice>,
 }
 
-impl IntoResponse for PutObjectOutput {
-    fn into_response(self) -> Response {
+impl InBothDialects for PutObjectOutput {
+    fn write(self, dialect: Dialect) -> Response {
         let mut response = Response::empty(StatusCode::OK);
         response.head.text("etag", &self.etag.quoted());
+        if dialect == Dialect::Oss {
+            response.head.show_crc64(self.crc64);
+        }
         response.head.show_version(self.version_id);
         if let Some(checksum) = &self.checksum {
             checksum_headers(&mut response.head, checksum);
@@ -185,6 +191,7 @@ mod tests {
     #[test]
     fn a_put_answers_in_headers() {
         let output = PutObjectOutput {
+            crc64: None,
             expiration: None,
             etag: ETag::new("e"),
             checksum: Some(checksum_fields::example()),

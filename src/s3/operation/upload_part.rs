@@ -8,11 +8,12 @@ use super::arguments::RequestParameters;
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::checksum::{BodyChecksum, ChecksumValue, ContentMd5};
+use crate::dialect::Dialect;
 use crate::encryption::{RequestedEncryption, ShownEncryption};
 use crate::error::S3Error;
 use crate::range::PartNumber;
 use crate::response::checksum_fields::part_checksum_header;
-use crate::response::{IntoResponse, Response};
+use crate::response::{InBothDialects, Response};
 
 /// Uploads one part of a multipart upload.
 #[derive(Clone, PartialEq, Debug)]
@@ -78,15 +79,19 @@ pub struct UploadPartOutput {
     pub etag: ETag,
     /// The checksum that the client sent or, if it sent none, one computed with the upload's algorithm.
     pub checksum: ChecksumValue,
+    pub crc64: u64,
     /// `None` if the part is not encrypted.
     pub encryption: Option<ShownEncryption>,
 }
 
-impl IntoResponse for UploadPartOutput {
-    fn into_response(self) -> Response {
+impl InBothDialects for UploadPartOutput {
+    fn write(self, dialect: Dialect) -> Response {
         let mut response = Response::empty(StatusCode::OK);
         response.head.text("etag", &self.etag.quoted());
         part_checksum_header(&mut response.head, &self.checksum);
+        if dialect == Dialect::Oss {
+            response.head.show_crc64(Some(self.crc64));
+        }
         response.head.show_encryption(self.encryption.as_ref());
         response
     }
@@ -101,8 +106,12 @@ mod tests {
 
     #[test]
     fn a_part_response_has_a_checksum_but_no_checksum_type() {
-        let output =
-            UploadPartOutput { etag: ETag::new("e"), checksum: checksum_fields::example().value(), encryption: None };
+        let output = UploadPartOutput {
+            etag: ETag::new("e"),
+            crc64: 0,
+            checksum: checksum_fields::example().value(),
+            encryption: None,
+        };
         let headers = output.into_response().head.headers;
         assert_eq!(headers["x-amz-checksum-crc32"], "AAAAAQ==");
         assert!(!headers.contains_key("x-amz-checksum-type") && !headers.contains_key("x-amz-version-id"));

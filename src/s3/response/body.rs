@@ -4,6 +4,7 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{HeaderMap, StatusCode};
 
+use crate::dialect::Dialect;
 use crate::error::RequestIds;
 use crate::range::ByteRange;
 use crate::xml::XmlWriter;
@@ -18,6 +19,21 @@ pub trait IntoResponse: Sized {
     /// namespace, which [`crate::dialect`] adjusts afterwards.
     fn into_oss_response(self) -> Response {
         self.into_response()
+    }
+}
+
+/// A result whose responses in the two dialects are so alike that one function writes both.
+pub(crate) trait InBothDialects {
+    fn write(self, dialect: Dialect) -> Response;
+}
+
+impl<T: InBothDialects> IntoResponse for T {
+    fn into_response(self) -> Response {
+        self.write(Dialect::S3)
+    }
+
+    fn into_oss_response(self) -> Response {
+        self.write(Dialect::Oss)
     }
 }
 

@@ -3,7 +3,8 @@
 use cairn_types::UnixMillis;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, StorageClass};
 
-use super::{ListedMetadata, Owner};
+use super::{ListedMetadata, ObjectType, Owner};
+use crate::dialect::Dialect;
 use crate::operation::{KeyEncoding, ListScope, PageStart};
 use crate::restore::RestoreStatus;
 use crate::xml::XmlWriter;
@@ -24,6 +25,7 @@ pub struct ObjectEntry {
     /// In bytes.
     pub size: u64,
     pub etag: ETag,
+    pub object_type: ObjectType,
     pub last_modified: UnixMillis,
     /// `None` if the client did not ask for owners.
     pub owner: Option<Owner>,
@@ -64,17 +66,23 @@ pub(crate) fn write_entries(xml: &mut XmlWriter, entries: &[ListEntry], encoding
 
 /// Writes the elements of an object that come after its key and version.
 pub(crate) fn write_object(xml: &mut XmlWriter, object: &ObjectEntry) {
-    xml.value("LastModified", object.last_modified).etag(&object.etag);
-    if let Some((algorithm, kind)) = object.checksum {
+    xml.time("LastModified", object.last_modified).etag(&object.etag);
+    if xml.dialect() == Dialect::Oss {
+        xml.text("Type", object.object_type.as_str());
+    } else if let Some((algorithm, kind)) = object.checksum {
         xml.text("ChecksumAlgorithm", algorithm.as_str()).text("ChecksumType", kind.as_str());
     }
     xml.value("Size", object.size);
     if let Some(owner) = &object.owner {
         owner.write(xml, "Owner");
     }
-    xml.text("StorageClass", object.storage_class.as_str());
+    xml.storage_class(object.storage_class);
     if let Some(restore) = object.restore {
-        restore.write(xml);
+        if xml.dialect() == Dialect::Oss {
+            xml.text("RestoreInfo", &restore.header());
+        } else {
+            restore.write(xml);
+        }
     }
     if let Some(metadata) = &object.metadata {
         metadata.write(xml);
@@ -87,12 +95,11 @@ pub(crate) fn write_common_prefix(xml: &mut XmlWriter, prefix: &str, encoding: K
 
 /// Writes `<Delimiter>` and `<EncodingType>` if the request has them.
 pub(crate) fn write_scope(xml: &mut XmlWriter, scope: &ListScope) {
-    if let Some(delimiter) = &scope.delimiter {
-        xml.key("Delimiter", delimiter, scope.encoding);
-    }
-    if scope.encoding == KeyEncoding::Url {
-        xml.text("EncodingType", "url");
-    }
+    match &scope.delimiter {
+        Some(delimiter) => xml.key("Delimiter", delimiter, scope.encoding),
+        None => xml.empty_in_oss("Delimiter"),
+    };
+    xml.encoding_type(scope.encoding);
 }
 
 #[cfg(test)]
@@ -101,6 +108,7 @@ pub(crate) fn example(key: &str) -> ObjectEntry {
         key: key.to_owned(),
         size: 7,
         etag: ETag::new("e"),
+        object_type: ObjectType::Normal,
         last_modified: UnixMillis(0),
         owner: None,
         checksum: None,

@@ -18,6 +18,7 @@ mod object_facts;
 mod owner;
 
 pub use access_control::{AccessControlOutput, ShownGrant, ShownGrantee};
+pub(crate) use body::InBothDialects;
 pub use body::{EmptyOk, IntoResponse, NoContent, Response, ResponseBody, ResponseHead};
 pub use list_entries::{ListEntry, ObjectEntry};
 pub use listed_metadata::ListedMetadata;

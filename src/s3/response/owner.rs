@@ -16,7 +16,12 @@ pub struct Owner {
 
 impl Owner {
     pub(crate) fn write(&self, xml: &mut XmlWriter, element: &'static str) {
-        xml.open(element).text("ID", &self.id.digits).optional("DisplayName", self.display_name.as_deref()).close();
+        xml.open(element).text("ID", &self.id.digits);
+        match &self.display_name {
+            Some(name) => xml.text("DisplayName", name),
+            None => xml.empty_in_oss("DisplayName"),
+        };
+        xml.close();
     }
 
     #[cfg(test)]

@@ -14,6 +14,7 @@ use crate::header::RequestHeaders;
 use crate::operation::{
     ChecksumMode, IfRange, ObjectRead, PreflightRequest, RequestParameters, RequestedBytes, ResponseOverrides,
 };
+use crate::oss::object_headers::ReadStyle;
 use crate::query::Query;
 
 pub enum WebsiteRequest<'a> {
@@ -97,6 +98,7 @@ impl PageRequest<'_> {
             overrides: ResponseOverrides::default(),
             checksum_mode: ChecksumMode::Off,
             customer_key: None,
+            style: ReadStyle::default(),
             dialect: Dialect::S3,
         }
     }

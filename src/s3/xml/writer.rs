@@ -2,7 +2,8 @@
 
 use std::fmt::{Display, Write};
 
-use cairn_types::s3::ETag;
+use cairn_types::UnixMillis;
+use cairn_types::s3::{ETag, StorageClass};
 
 use crate::address::encode_key;
 use crate::dialect::Dialect;
@@ -138,6 +139,25 @@ impl XmlWriter {
             KeyEncoding::Plain => self.text(name, key),
             KeyEncoding::Url => self.text(name, &encode_key(key)),
         }
+    }
+
+    /// Writes an element with a time. OSS's times are whole seconds, and the SDK `oss2` refuses any other.
+    pub fn time(&mut self, name: &'static str, time: UnixMillis) -> &mut Self {
+        self.value(name, if self.dialect == Dialect::Oss { UnixMillis(time.seconds() * 1000) } else { time })
+    }
+
+    pub fn storage_class(&mut self, class: StorageClass) -> &mut Self {
+        self.text("StorageClass", self.dialect.class_name(class))
+    }
+
+    /// Writes `<EncodingType>` if the document's keys are encoded.
+    pub fn encoding_type(&mut self, encoding: KeyEncoding) -> &mut Self {
+        self.optional("EncodingType", (encoding == KeyEncoding::Url).then_some("url"))
+    }
+
+    /// Writes an empty element where S3 has none, because OSS's SDKs fail without it.
+    pub(crate) fn empty_in_oss(&mut self, name: &'static str) -> &mut Self {
+        self.optional(name, (self.dialect == Dialect::Oss).then_some(""))
     }
 
     /// Writes `<ETag>`, with quotes around the tag.

@@ -6,8 +6,8 @@ from botocore import UNSIGNED
 
 from harness.accounts import Keys, new_account, random_name
 from harness.errors import refused
-from harness.oss_access import acs, ram, status_of
 from harness.identity import allow
+from harness.oss_access import acs, ram, status_of
 from harness.oss_clients import oss_bucket, oss_refused
 from test_replication_admission import Pair
 

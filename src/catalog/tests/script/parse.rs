@@ -332,6 +332,7 @@ fn of_keys(words: &Words<'_>) -> CommandBody {
             checked: words.checked(),
             lock: words.new_lock(),
             acl: words.has("acl").then(|| words.bytes("acl")),
+            part_bytes_min: words.number("smallest"),
             original: words.number("original").map(|number| support::upload(number as u8)),
             ..Default::default()
         })),

@@ -103,6 +103,7 @@ pub(super) async fn append(
     let meta = existing.as_ref().map_or(&request.meta, |found| &found.version().meta);
     let modified = UnixMillis(appended.version.order.time);
     Ok(PutObjectOutput {
+        crc64: None,
         etag: appended.facts.etag.clone(),
         checksum: if shows_checksum { object_checksum(&appended.facts, None) } else { None },
         version_id: bucket.shown_id(appended.version.id()),

@@ -67,6 +67,7 @@ pub(super) async fn unpack(
     let files = stream::iter(files.into_values()).map(Ok);
     files.try_for_each_concurrent(ARCHIVE_PUBLISHES_AT_ONCE, |file| upload.publish(*file)).await?;
     Ok(PutObjectOutput {
+        crc64: None,
         etag: ETag::new(md5.to_hex()),
         checksum: None,
         version_id: None,

@@ -137,7 +137,12 @@ fn the_answer_to_a_delete_fits_into_its_reservation() {
             let error = entry.target.err().unwrap_or_else(|| S3ErrorCode::AccessDenied.into());
             DeleteResult { key: entry.key, version_id: entry.version_id, outcome: DeleteOutcome::Failed(error) }
         });
-        let response = DeleteObjectsOutput { quiet: false, results: results.collect() }.into_response();
+        let response = DeleteObjectsOutput {
+            quiet: false,
+            encoding: cairn_s3::operation::KeyEncoding::Plain,
+            results: results.collect(),
+        }
+        .into_response();
         let S3Body::Document(answer) = response.body else { panic!("the answer has no document") };
         assert!(answer.len() as u64 <= delete_answer_bytes(document.as_bytes()).unwrap(), "{}", &key[..1]);
     }

@@ -116,6 +116,7 @@ impl Client<'_> {
             lock: None,
             acl: None,
             original: None,
+            part_bytes_min: None,
         };
         let found = objects.upload_parts(view, &complete.key, upload).await?;
         Ok((objects.complete_upload(view, &complete, Some(&found)).await?.version, body))

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cairn_types::Digest128;
 
 use super::RequestParameters;
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 
 /// How keys are written in the XML of a response.
@@ -15,6 +16,19 @@ pub enum KeyEncoding {
     Plain,
     /// Percent-encoded (`encoding-type=url`).
     Url,
+}
+
+impl KeyEncoding {
+    pub(crate) fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
+        Ok(match request.query.nonempty("encoding-type") {
+            None => Self::Plain,
+            Some(text) if text.eq_ignore_ascii_case("url") => Self::Url,
+            Some(other) => {
+                let message = "Invalid Encoding Method specified in Request";
+                return Err(S3Error::invalid_argument("encoding-type", other, message));
+            }
+        })
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -30,21 +44,15 @@ pub struct ListScope {
 
 impl ListScope {
     pub(crate) fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
-        let encoding = match request.query.nonempty("encoding-type") {
-            None => KeyEncoding::Plain,
-            Some(text) if text.eq_ignore_ascii_case("url") => KeyEncoding::Url,
-            Some(other) => {
-                let message = "Invalid Encoding Method specified in Request";
-                return Err(S3Error::invalid_argument("encoding-type", other, message));
-            }
-        };
+        let encoding = KeyEncoding::parse(request)?;
         // The header is optional in every sense: an unknown or malformed value is ignored.
         let attributes = request.headers.nonempty("x-amz-optional-object-attributes").ok().flatten().unwrap_or("");
         Ok(Self {
             prefix: request.query.get("prefix").unwrap_or("").to_owned(),
             delimiter: request.query.nonempty("delimiter").map(str::to_owned),
             encoding,
-            with_restore_status: attributes.split(',').any(|name| name.trim() == "RestoreStatus"),
+            with_restore_status: request.dialect() == Dialect::Oss
+                || attributes.split(',').any(|name| name.trim() == "RestoreStatus"),
         })
     }
 

@@ -9,8 +9,10 @@ use crate::dialect::Dialect;
 use crate::encryption::RequestedEncryption;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, WebsiteRedirect, read_storage_class};
+use crate::limits::{LIST_ENTRIES_MAX, OSS_LIST_ENTRIES_DEFAULT};
 use crate::lock::RequestedLock;
 use crate::operation::routing::ObjectName;
+use crate::oss::overwrite::Overwrite;
 use crate::query::Query;
 use crate::range::RequestRange;
 use crate::tagging::TagSet;
@@ -72,6 +74,14 @@ impl RequestParameters<'_> {
     pub(crate) fn count(&self, name: &'static str, max: u32) -> Result<u32, S3Error> {
         let Some(text) = self.query.nonempty(name) else { return Ok(max) };
         parse_count(name, text).map(|count| count.min(max))
+    }
+
+    /// Reads `max-keys`.
+    pub(crate) fn max_keys(&self) -> Result<u32, S3Error> {
+        match (self.dialect(), self.query.nonempty("max-keys")) {
+            (Dialect::Oss, None) => Ok(OSS_LIST_ENTRIES_DEFAULT),
+            _ => self.count("max-keys", LIST_ENTRIES_MAX),
+        }
     }
 
     /// Returns whether a query parameter has the value `true`, in any case.
@@ -139,6 +149,7 @@ pub struct ObjectSettings {
     pub encryption: RequestedEncryption,
     /// Retention and legal hold.
     pub lock: RequestedLock,
+    pub overwrite: Overwrite,
 }
 
 impl ObjectSettings {
@@ -149,6 +160,7 @@ impl ObjectSettings {
             website_redirect: WebsiteRedirect::of_headers(request.headers)?,
             encryption: RequestedEncryption::of_headers(request.headers),
             lock: RequestedLock::of_headers(request.headers)?,
+            overwrite: Overwrite::of_headers(request.headers)?,
         })
     }
 }

@@ -25,6 +25,7 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::header::{RequestHeaders, check_header_names};
 use crate::names::{OPERATIONS_NOT_BUILT, PARAMETERS_NOT_BUILT, PARAMETERS_READ, SUB_RESOURCES, has};
+use crate::oss::request::{check_new_key, traffic_limit};
 use crate::query::Query;
 
 /// An operation, and the arguments that any request may have.
@@ -38,6 +39,8 @@ pub struct S3Request {
     pub expected_bucket_owner: Option<AccountId>,
     /// `x-amz-request-payer: requester`: the sender agrees to pay for the request.
     pub is_requester_paying: bool,
+    /// The highest rate that the client wants for an object's bytes, in bytes per second.
+    pub traffic_limit: Option<u64>,
     /// Names of unknown `x-amz-*` headers, which were ignored. The gateway counts and logs them.
     pub ignored_headers: Vec<String>,
 }
@@ -68,6 +71,7 @@ impl S3Request {
             operation,
             namespace,
             expected_bucket_owner: parameters.owner("x-amz-expected-bucket-owner")?,
+            traffic_limit: if head.dialect == Dialect::Oss { traffic_limit(&headers)? } else { None },
             is_requester_paying: payer.is_some_and(|text| text.eq_ignore_ascii_case("requester")),
             ignored_headers,
         })
@@ -111,6 +115,14 @@ fn route(
     request.sub_resource = sub_resource(head.method, &address.resource, parameters.query)?;
     let ignored_headers = check_header_names(parameters.headers)?;
     refuse_part_without_upload(request, &address.resource)?;
+    if let (Dialect::Oss, Resource::Object { key, .. }) = (head.dialect, &address.resource)
+        && matches!(
+            (head.method.as_str(), request.sub_resource),
+            ("PUT", None | Some("symlink")) | ("POST", Some("append" | "uploads"))
+        )
+    {
+        check_new_key(key)?;
+    }
     let operation = parse_first_match(request, RequestPath::S3(address.resource))?;
     guarded_headers_of(&operation).refuse_unread(parameters.headers, operation.is_write())?;
     Ok(Routed { operation, namespace: address.namespace, ignored_headers })

@@ -23,6 +23,8 @@ pub struct S3Route {
 enum SubResource {
     None,
     Named(&'static str),
+    /// The operation may have this sub-resource or none.
+    Optional(&'static str),
     /// A parameter that names a kind of bucket configuration, such as `cors`. The function says which kinds match.
     Configuration(fn(BucketConfiguration) -> bool),
 }
@@ -60,6 +62,10 @@ impl S3Route {
     /// Requires a sub-resource. The name must be listed in `names.rs`, or for OSS in `dialect/names.rs`.
     pub(crate) const fn sub_resource(self, name: &'static str) -> Self {
         Self { sub_resource: SubResource::Named(name), ..self }
+    }
+
+    pub(crate) const fn optional_sub_resource(self, name: &'static str) -> Self {
+        Self { sub_resource: SubResource::Optional(name), ..self }
     }
 
     /// Requires a sub-resource that names a bucket configuration, such as `?cors`. `accepts` decides which kinds of
@@ -105,11 +111,13 @@ impl S3Route {
             return Ok(());
         }
         let query = request.parameters.query;
+        // OSS can encode the keys in the answer to a POST.
+        let is_encoding =
+            |name: &str| name == "encoding-type" && query.dialect() == Dialect::Oss && *self.method == Method::POST;
         // A presigned URL can carry headers in its query, such as `x-amz-acl`.
-        match query
-            .iter()
-            .find(|(name, _)| !query.is_header_name(name) && !self.allows_parameter(name, request.sub_resource))
-        {
+        match query.iter().find(|(name, _)| {
+            !query.is_header_name(name) && !is_encoding(name) && !self.allows_parameter(name, request.sub_resource)
+        }) {
             None => Ok(()),
             Some(("versionId", _)) => {
                 Err(S3Error::invalid_argument("versionId", "", "This operation does not accept a version-id."))
@@ -154,6 +162,7 @@ impl SubResource {
         match self {
             Self::None => found.is_none(),
             Self::Named(name) => found == Some(name),
+            Self::Optional(name) => found.is_none_or(|found| found == name),
             Self::Configuration(accepts) => found.and_then(BucketConfiguration::from_name).is_some_and(accepts),
         }
     }

@@ -1,0 +1,95 @@
+"""Bad keys, headers and parameters in the OSS dialect, and the operations that are left out. See table.py."""
+
+from harness.raw_http import Request
+
+from .table import Arena, oss_case
+
+LEFT_OUT = [
+    "accessPoint",
+    "accessmonitor",
+    "asyncFetch",
+    "cname",
+    "httpsConfig",
+    "inventory",
+    "metaQuery",
+    "objectWorm",
+    "overwriteConfig",
+    "publicAccessBlock",
+    "qosInfo",
+    "redundancyTransition",
+    "resourceGroup",
+    "worm",
+]
+BAD_HEADERS = {
+    "class": ("x-oss-storage-class", "STANDARD_IA"),
+    "metadata": ("x-oss-meta-a", "v" * 8192),
+    "overwrite": ("x-oss-forbid-overwrite", "yes"),
+    "slow": ("x-oss-traffic-limit", "819199"),
+    "fast": ("x-oss-traffic-limit", "838860801"),
+}
+
+
+@oss_case(501, "NotImplemented", each=LEFT_OUT)
+def reading_a_left_out_setting(arena: Arena, name: str) -> Request:
+    return arena.oss("GET", None, query=[(name, None)])
+
+
+@oss_case(501, "NotImplemented", each=["worm", "inventory"])
+def deleting_a_left_out_setting(arena: Arena, name: str) -> Request:
+    return arena.oss("DELETE", None, query=[(name, None)])
+
+
+@oss_case(501, "NotImplemented", each={"rename": ["x-oss-rename"], "sequential": ["sequential", "uploads"]})
+def left_out_operation_on_an_object(arena: Arena, names: list[str]) -> Request:
+    return arena.oss("POST", query=[(name, None) for name in names])
+
+
+@oss_case(501, "NotImplemented", each=["x-oss-object-worm-mode", "x-oss-server-side-data-encryption"])
+def unknown_header(arena: Arena, name: str) -> Request:
+    return arena.oss("PUT", headers=[(name, "x")], body=b"new")
+
+
+@oss_case(400, "InvalidArgument", each=BAD_HEADERS)
+def bad_header(arena: Arena, header: tuple[str, str]) -> Request:
+    return arena.oss("PUT", headers=[header], body=b"new")
+
+
+@oss_case(400, "InvalidObjectName", each={"slash": "/a", "backslash": "\\a", "1024": "k" * 1024, "1025": "k" * 1025})
+def bad_key(arena: Arena, key: str) -> Request:
+    return arena.oss("PUT", key, body=b"new")
+
+
+@oss_case(400, "InvalidEncryptionAlgorithmError", each=["aws:kms", "SM4"])
+def unknown_encryption(arena: Arena, method: str) -> Request:
+    return arena.oss("PUT", headers=[("x-oss-server-side-encryption", method)], body=b"new")
+
+
+@oss_case(400, "InvalidDigest", each={"malformed": "x", "wrong": "1B2M2Y8AsgTpgAmY7PhCfg=="})
+def bad_md5(arena: Arena, digest: str) -> Request:
+    return arena.oss("PUT", headers=[("Content-MD5", digest)], body=b"new")
+
+
+@oss_case(400, "InvalidDigest")
+def batch_delete_without_md5(arena: Arena) -> Request:
+    return arena.oss(
+        "POST", None, query=[("delete", None)], body=b"<Delete><Object><Key>object</Key></Object></Delete>"
+    )
+
+
+@oss_case(409, "FileAlreadyExists")
+def forbidden_overwrite(arena: Arena) -> Request:
+    return arena.oss("PUT", headers=[("x-oss-forbid-overwrite", "true")], body=b"new")
+
+
+@oss_case(416, "InvalidRange")
+def standard_range_past_the_end(arena: Arena) -> Request:
+    return arena.oss("GET", headers=[("Range", "bytes=999999999-"), ("x-oss-range-behavior", "standard")])
+
+
+@oss_case(
+    400,
+    "InvalidArgument",
+    each={"class": "<StorageClass>Cold</StorageClass>", "zones": "<DataRedundancyType>ZRS</DataRedundancyType>"},
+)
+def bad_new_bucket(arena: Arena, element: str) -> Request:
+    return arena.oss("PUT", None, body=f"<CreateBucketConfiguration>{element}</CreateBucketConfiguration>".encode())
