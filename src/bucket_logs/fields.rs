@@ -20,16 +20,24 @@ const PRESIGNED_NAME_ENDS: [&str; 4] = ["x-amz-signature", "x-oss-signature", "s
 pub(crate) struct Line<'a>(&'a mut String);
 
 impl<'a> Line<'a> {
-    /// Writes the three fields with which every line begins: owner, bucket and time.
+    /// Writes the three fields with which AWS's lines begin: owner, bucket and time.
     pub(crate) fn begin(text: &'a mut String, bucket: &Bucket, time: UnixMillis) -> Self {
-        text.push_str(&bucket.access.owner.digits);
+        let mut line = Self::begin_with(text, &bucket.access.owner.digits);
+        line.own(bucket.access.name.as_str()).time(time);
+        line
+    }
+
+    /// Writes a first field that Cairn has made, without escaping it.
+    pub(crate) fn begin_with(text: &'a mut String, first: &str) -> Self {
+        text.push_str(first);
+        Self(text)
+    }
+
+    pub(crate) fn time(&mut self, time: UnixMillis) -> &mut Self {
         let time = UtcDateTime::from_unix_timestamp(time.seconds() as i64).unwrap_or(UtcDateTime::MAX);
         let ((year, month, day), (hour, minute, second)) = (time.to_calendar_date(), time.as_hms());
         let month = MONTHS[month as usize - 1];
-        let mut line = Self(text);
-        line.own(bucket.access.name.as_str());
-        line.value(Some(format_args!("[{day:02}/{month}/{year}:{hour:02}:{minute:02}:{second:02} +0000]")));
-        line
+        self.value(Some(format_args!("[{day:02}/{month}/{year}:{hour:02}:{minute:02}:{second:02} +0000]")))
     }
 
     /// Writes text that Cairn has made, without escaping it.

@@ -14,7 +14,7 @@ use cairn_model::delivery::Deliverer;
 use cairn_model::other_regions::OtherRegions;
 use cairn_model::usage::bucket_label;
 use cairn_runtime::{Clock, Instant, boxed};
-use cairn_s3::logging::{DOCUMENT, LoggingConfiguration, LoggingKind};
+use cairn_s3::logging::{DOCUMENT, LogLayout, LoggingConfiguration, LoggingKind};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
 use cairn_types::{BucketId, ObjectKey};
@@ -85,8 +85,12 @@ impl BucketLogs {
         }
         let old = bucket.logging();
         let unchanged = old.filter(|old| Some(&old.configuration) == new.as_ref());
-        let flushed =
-            if unchanged.is_none() { self.flush_before_change(bucket, WhenEmpty::Write).await? } else { None };
+        // OSS's answer names no log object, so an empty one would serve nobody.
+        let when_empty = match old.map(|old| old.configuration.layout) {
+            Some(LogLayout::Oss) => WhenEmpty::Skip,
+            Some(LogLayout::Aws) | None => WhenEmpty::Write,
+        };
+        let flushed = if unchanged.is_none() { self.flush_before_change(bucket, when_empty).await? } else { None };
         let journal = match (new.as_ref().map(|new| new.kind), old.and_then(|old| old.journal.clone())) {
             (Some(LoggingKind::Journal), None) => Some(journal::begin(self, bucket).await?),
             (Some(LoggingKind::Journal), running) => running,

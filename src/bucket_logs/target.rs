@@ -6,7 +6,7 @@ use cairn_model::delivery::{DeliveryOptions, DeliveryRequest};
 use cairn_policy::LOGGING_SERVICE;
 use cairn_runtime::Context;
 use cairn_s3::encryption::RequestedEncryption;
-use cairn_s3::logging::{KeyFormat, LoggingConfiguration, LoggingKind};
+use cairn_s3::logging::{KeyFormat, LogLayout, LoggingConfiguration, LoggingKind};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::record;
 use cairn_types::{ObjectKey, UnixMillis};
@@ -71,18 +71,20 @@ impl<'a> Target<'a> {
 
     async fn request(self, name: LogName) -> Result<DeliveryRequest<'a>, S3Error> {
         let owner = self.logs.deliverer().owner_of(self.source).await?;
-        let LoggingConfiguration { target, prefix, grants, key_format, .. } = self.configuration;
+        let LoggingConfiguration { target, prefix, grants, key_format, layout, has_lent_right, .. } =
+            self.configuration;
         let partition = |day: UnixMillis| {
             let (region, bucket) = (&self.logs.model().settings().region, self.source.access.name.as_str());
             format!("{owner}/{region}/{bucket}/{}/", day.to_string()[.."YYYY-MM-DD".len()].replace('-', "/"))
         };
-        let folders = match key_format.unwrap_or_default() {
+        let start = match key_format.unwrap_or_default() {
+            KeyFormat::Simple if *layout == LogLayout::Oss => self.source.access.name.as_str().to_owned(),
             KeyFormat::Simple => String::new(),
             KeyFormat::EventDay => partition(name.first_event),
             KeyFormat::DeliveryDay => partition(name.delivered),
         };
         let time = name.delivered.to_string()[.."YYYY-MM-DDThh:mm:ss".len()].replace(['T', ':'], "-");
-        let key = format!("{prefix}{folders}{time}-{:012X}{:012X}", name.delivered.0, name.random);
+        let key = format!("{prefix}{start}{time}-{:012X}{:012X}", name.delivered.0, name.random);
         Ok(DeliveryRequest {
             service: LOGGING_SERVICE,
             source: self.source,
@@ -91,7 +93,12 @@ impl<'a> Target<'a> {
             key: ObjectKey::parse(key).map_err(|_| S3ErrorCode::KeyTooLongError)?,
             content_type: "text/plain",
             encryption: RequestedEncryption::default(),
-            options: DeliveryOptions { right_for: Some(prefix), grants, keeps_existing: true },
+            options: DeliveryOptions {
+                right_for: Some(prefix),
+                grants,
+                keeps_existing: true,
+                has_lent_right: *has_lent_right,
+            },
         })
     }
 

@@ -17,8 +17,8 @@ use cairn_catalog::rows::{ObjectMeta, Requester};
 use cairn_encryption::PartSalt;
 use cairn_objects::{ObjectError, PutRequest, ReadRequest, StageTarget};
 use cairn_policy::{
-    AccessedResource, Acl, Action, ConditionKey, Fact, ObjectState, Principal, Question, RequestContext, ServiceCaller,
-    Value, Values, decide,
+    AccessedResource, Acl, Action, ConditionKey, Decision, Denied, Fact, ObjectState, Principal, Question,
+    RequestContext, ServiceCaller, Value, Values, decide,
 };
 use cairn_runtime::boxed;
 use cairn_s3::address::Namespace;
@@ -59,6 +59,8 @@ pub struct DeliveryOptions<'a> {
     pub grants: &'a [Grant],
     /// Whether an existing object counts as delivered, and stays as it is.
     pub keeps_existing: bool,
+    /// Whether a caller has lent its right to write into the destination. Only a `Deny` then stops the service.
+    pub has_lent_right: bool,
 }
 
 /// Delivers objects. The messages of its errors are meant for operators.
@@ -248,7 +250,8 @@ fn require_right(
         },
         context: values,
     };
-    if decide(&question).is_allowed() {
+    let decision = decide(&question);
+    if decision.is_allowed() || (request.options.has_lent_right && decision == Decision::Deny(Denied::NoGrant)) {
         return Ok(());
     }
     Err(denied(format!("The destination's policy must allow s3:PutObject to the service {}.", request.service)))

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
 use cairn_remotes::RemoteError;
 use cairn_runtime::boxed;
+use cairn_s3::oss::replication::RequestedRule;
 use cairn_s3::replication::{BucketArn, ReplicationConfiguration};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{CanonicalId, ClusterId};
@@ -68,6 +69,48 @@ pub async fn resolve(
         Err(error) => return Err(unusable_remote(&error.to_string())),
     }
     Ok(Rules { role: configuration.role, rules, paused: source.rules.paused.clone() })
+}
+
+/// The destination of a rule that names it by bucket and location, as OSS does.
+pub struct Located {
+    pub(crate) address: BucketAddress,
+    pub(crate) owner: Option<CanonicalId>,
+    /// The region for the rule's ARN.
+    pub(crate) region: String,
+}
+
+/// Finds the destination of `rule`. In this cluster, it must belong to `owner`. Another region has accounts of its own,
+/// and decides itself whether it takes the replicas.
+///
+/// # Errors
+/// `BadReplicationLocation` for an unknown region. `InvalidTargetLocation` if the bucket is in another region than the
+/// named one. `InvalidTargetBucket` if it is missing, foreign, or the source itself. `InvalidRequest` without versioning.
+#[boxed]
+pub async fn locate(
+    replication: &Replication,
+    source: Source<'_>,
+    owner: &CanonicalId,
+    rule: &RequestedRule,
+) -> Result<Located, S3Error> {
+    let short_arn = BucketArn::new(None, rule.bucket.clone());
+    let anywhere = Search { replication, source, arn: &short_arn };
+    let linked = replication.regions.all_now().await.map_err(|error| anywhere.unavailable(&error.into()))?;
+    let names = linked.iter().flat_map(|region| [region.name.as_str(), region.s3_region.as_str()]);
+    let region = names.chain([source.region]).find(|name| rule.is_located_in(name));
+    let region = region.ok_or(S3ErrorCode::BadReplicationLocation)?.to_owned();
+    check_source(source.settings)?;
+    let arn = BucketArn::new(Some(region.clone()), rule.bucket.clone());
+    let is_usable = |found: &Found| found.address.cluster != replication.cluster || found.owner.as_ref() == Some(owner);
+    match (Search { arn: &arn, ..anywhere }).besides_source().await? {
+        Some(found) if is_usable(&found) => Ok(Located { address: found.address, owner: found.owner, region }),
+        None if matches!(anywhere.besides_source().await, Ok(Some(_))) => {
+            Err(S3ErrorCode::InvalidTargetLocation.into())
+        }
+        Some(_) | None => {
+            let message = "The destination must be another bucket that exists and has the same owner as the source.";
+            Err(S3Error::with_message(S3ErrorCode::InvalidTargetBucket, message))
+        }
+    }
 }
 
 /// Everybody may keep a rule for a remote as it is, so that the bucket's other rules can be edited.
@@ -135,19 +178,27 @@ impl Search<'_> {
                 Err(_) => return Ok(Found { address: known.destination.clone(), owner: None }),
             }
         }
-        let mut names_source = false;
-        for clusters in self.clusters().await? {
-            let mut addresses: Vec<_> = clusters.into_iter().map(|cluster| self.address_in(cluster)).collect();
-            names_source |= addresses.contains(self.source.address);
-            addresses.retain(|address| address != self.source.address);
-            if let Some(found) = self.only_one_of(addresses).await? {
-                return Ok(found);
-            }
+        if let Some(found) = self.besides_source().await? {
+            return Ok(found);
         }
+        let clusters = self.clusters().await?.concat();
+        let names_source = clusters.into_iter().any(|cluster| self.address_in(cluster) == *self.source.address);
         Err(refuse(match names_source {
             true => "Destination bucket cannot be the same as the source bucket.".to_owned(),
             false => format!("Destination bucket must exist: {}", self.arn),
         }))
+    }
+
+    /// Searches the clusters that the ARN can mean for a bucket other than the source.
+    async fn besides_source(&self) -> Result<Option<Found>, S3Error> {
+        for clusters in self.clusters().await? {
+            let mut addresses: Vec<_> = clusters.into_iter().map(|cluster| self.address_in(cluster)).collect();
+            addresses.retain(|address| address != self.source.address);
+            if let Some(found) = self.only_one_of(addresses).await? {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the bucket if the ARN's region is the name of a remote, and means no cluster. Other callers than

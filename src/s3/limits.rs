@@ -83,6 +83,10 @@ pub const REPLICATION_DESTINATIONS_MAX: usize = 28;
 pub const REPLICATION_EXCLUSIONS_MAX: usize = 100;
 /// Minutes in `<ReplicationTime>` and `<Metrics>` of a replication rule. S3 allows only this value.
 pub const REPLICATION_MINUTES: u32 = 15;
+/// Bytes of the `Action` and of the `SyncRole` of an OSS replication rule. Both are stored as the client wrote them.
+pub const REPLICATION_LABEL_BYTES_MAX: usize = 256;
+/// `Not` elements in all lifecycle rules of a bucket. A request may compare its key with each of them.
+pub const LIFECYCLE_EXCLUSIONS_MAX: usize = 1_000;
 /// Rules of a lifecycle configuration (S3's limit).
 pub const LIFECYCLE_RULES_MAX: usize = 1_000;
 /// Days in a lifecycle rule (S3's limit: a signed integer of 32 bits).

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use cairn_model::buckets::Bucket;
 use cairn_runtime::select::{Either3, select, select3};
 use cairn_runtime::{OnExit, boxed};
+use cairn_s3::logging::LogLayout;
 use cairn_types::{BucketId, ObjectKey};
 use futures::FutureExt;
 use futures::stream::{self, FuturesUnordered, StreamExt};
@@ -37,7 +38,11 @@ impl BucketLogs {
     pub fn record(&self, bucket: &Arc<Bucket>, record: &AccessRecord<'_>) {
         let Some(configuration) = bucket.access_logging() else { return };
         let due = self.clock().now() + self.interval(configuration);
-        let line = NewLine { text: &record.line(bucket), time: record.time, due };
+        let text = match configuration.layout {
+            LogLayout::Aws => record.line(bucket),
+            LogLayout::Oss => record.oss_line(bucket),
+        };
+        let line = NewLine { text: &text, time: record.time, due };
         let added = self.waiting().buffer.lock().add(self.model().context(), bucket, &line);
         match added {
             Added::Quietly => {}

@@ -3,6 +3,7 @@
 mod buffer;
 mod deliver;
 mod job;
+mod oss_line;
 mod record;
 
 pub(crate) use deliver::{Waiting, flush};

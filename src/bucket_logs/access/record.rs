@@ -24,6 +24,8 @@ pub struct AccessRecord<'a> {
     pub status: Option<u16>,
     pub error: Option<S3ErrorCode>,
     pub sent_bytes: u64,
+    /// The size of the request's body.
+    pub received_bytes: Option<u64>,
     pub object_size: Option<u64>,
     pub total_time: Option<Duration>,
     pub turn_around_time: Option<Duration>,
@@ -85,10 +87,7 @@ impl AccessRecord<'_> {
             None => line.own(""),
         };
         line.own(self.request_id).value(Some(self.operation)).key(masked_key(self.key).as_deref().unwrap_or(self.key));
-        match http.method {
-            "" => line.quoted(b""),
-            method => line.request(method, masked(http.url).as_deref().unwrap_or(http.url), http.protocol),
-        };
+        http.write_request(&mut line);
         line.value(self.status).own(self.error.map_or("", |code| code.as_str()));
         line.value(Some(self.sent_bytes).filter(|bytes| *bytes > 0)).value(self.object_size);
         for time in [self.total_time, self.turn_around_time] {
@@ -109,6 +108,15 @@ impl AccessRecord<'_> {
         let access_point = "";
         line.own(access_point).own(if self.needed_acl { "Yes" } else { "" }).end();
         text
+    }
+}
+
+impl HttpFields<'_> {
+    pub(super) fn write_request(&self, line: &mut Line<'_>) {
+        match self.method {
+            "" => line.quoted(b""),
+            method => line.request(method, masked(self.url).as_deref().unwrap_or(self.url), self.protocol),
+        };
     }
 }
 

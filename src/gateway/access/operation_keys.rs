@@ -117,6 +117,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         | Operation::GetBucketLocation(_)
         | Operation::GetBucketAcl(_)
         | Operation::PostBucketLogging(_)
+        | Operation::PostBucketReplication(_)
         | Operation::GetBucketConfiguration(_)
         | Operation::PutBucketConfiguration(_)
         | Operation::DeleteBucketConfiguration(_)

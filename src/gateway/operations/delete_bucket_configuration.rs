@@ -9,7 +9,7 @@ use cairn_s3::response::NoContent;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::bucket_configuration::{Change, actions, by_id, inventory, ownership, replication};
+use crate::steps::bucket_configuration::{Change, actions, by_id, inventory, logging, ownership, replication, tagging};
 
 impl Serve for DeleteBucketConfiguration {
     type Access = DecidedBeforeServing;
@@ -30,6 +30,14 @@ impl Serve for DeleteBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
+        if self.kind == BucketConfiguration::Logging {
+            retry_on_change!(bucket, Box::pin(logging::replace(exchange, bucket, None)))?;
+            return Ok(NoContent.into());
+        }
+        if let Some(keys) = &self.tag_keys {
+            tagging::edit(exchange, bucket, |pairs| pairs.retain(|(key, _)| !keys.contains(key))).await?;
+            return Ok(NoContent.into());
+        }
         retry_on_change!(bucket, async {
             removal(exchange, bucket.configuration(), &self).await?.apply(exchange, bucket).await
         })?;

@@ -10,8 +10,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    actions, compartment, default_class, inventory, lifecycle, logging, notification, ownership, policy, replication,
-    stored_only,
+    actions, compartment, cors, default_class, inventory, lifecycle, logging, notification, ownership, policy,
+    replication_state, stored_only, unreadable_document,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -33,7 +33,7 @@ impl Serve for GetBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        if let Some(response) = response(exchange, bucket.configuration(), &self)? {
+        if let Some(response) = response(exchange, bucket.configuration(), &self).await? {
             return Ok(response.into());
         }
         match self.answer_when_unset() {
@@ -44,23 +44,35 @@ impl Serve for GetBucketConfiguration {
 }
 
 /// Returns the configuration for the client, or `None` if it is not set. Most kinds are shown as they are stored.
-fn response(exchange: &Exchange, bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {
+async fn response(
+    exchange: &Exchange,
+    bucket: &Bucket,
+    get: &GetBucketConfiguration,
+) -> Result<Option<Response>, S3Error> {
     Ok(match get.kind {
         BucketConfiguration::Analytics | BucketConfiguration::IntelligentTiering | BucketConfiguration::Metrics => {
             stored_only::response(bucket, get)?
         }
         BucketConfiguration::Compartment => Some(compartment::response(bucket)),
+        BucketConfiguration::Cors => cors::response(bucket, get)?,
         BucketConfiguration::DefaultStorageClass => Some(default_class::response(bucket)),
+        BucketConfiguration::Encryption if bucket.document(get.kind.parameter()).is_some() => {
+            get.show_encryption(bucket.encryption.as_ref().map_err(|_| unreadable_document(get.kind))?)?
+        }
         BucketConfiguration::Inventory => inventory::response(bucket, get)?,
-        BucketConfiguration::Lifecycle => lifecycle::response(bucket)?,
-        BucketConfiguration::Logging => logging::response(exchange, bucket)?,
+        BucketConfiguration::Lifecycle => lifecycle::response(bucket, get)?,
+        BucketConfiguration::Logging => logging::response(exchange, bucket, get)?,
         BucketConfiguration::ObjectLock => bucket.object_lock_xml().map(|xml| Response::xml(StatusCode::OK, xml)),
         BucketConfiguration::Notification => notification::response(bucket)?,
         BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
         BucketConfiguration::Policy => policy::response(bucket),
         BucketConfiguration::PolicyStatus => policy::status_response(bucket),
-        BucketConfiguration::Replication => replication::response(bucket)?,
-        BucketConfiguration::Versioning => Some(Response::xml(StatusCode::OK, bucket.versioning_xml())),
+        BucketConfiguration::Replication => replication_state::rules(exchange, bucket, get).await?,
+        BucketConfiguration::ReplicationLocation => Some(replication_state::locations(exchange).await?),
+        BucketConfiguration::ReplicationProgress => {
+            Some(Box::pin(replication_state::progress(exchange, bucket, get.id.as_deref())).await?)
+        }
+        BucketConfiguration::Versioning => Some(get.show_versioning(bucket.versioning_xml())?),
         kind => bucket.document(kind.parameter()).map(|document| Response::xml(StatusCode::OK, document.clone())),
     })
 }

@@ -38,6 +38,7 @@ mod list_parts;
 mod list_tags_for_resource;
 mod listen_bucket_notification;
 mod post_bucket_logging;
+mod post_bucket_replication;
 mod post_object;
 mod preflight;
 mod put_bucket_acl;

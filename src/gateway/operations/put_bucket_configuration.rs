@@ -10,7 +10,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    Change, actions, compartment, default_class, inventory, lifecycle, logging, notification, ownership, policy,
+    Change, actions, compartment, cors, default_class, inventory, lifecycle, logging, notification, ownership, policy,
     replication, stored_only,
 };
 use crate::steps::format::require_format;
@@ -38,7 +38,7 @@ impl Serve for PutBucketConfiguration {
         let document = body.document();
         self.checksums.verify(document)?;
         if self.kind == BucketConfiguration::Logging {
-            let flushed_log = retry_on_change!(bucket, Box::pin(logging::set(exchange, bucket, document)))?;
+            let flushed_log = retry_on_change!(bucket, Box::pin(logging::set(exchange, bucket, &self, document)))?;
             return Ok(
                 PutBucketConfigurationOutput { kind: self.kind, minimum_size: self.minimum_size, flushed_log }.into()
             );
@@ -60,22 +60,27 @@ async fn change_of(
     if put.kind == BucketConfiguration::Website || put.kind.is_stored_only() {
         require_format(exchange, EVENTS_FORMAT, put.kind.put_operation_name().unwrap_or_default()).await?;
     }
+    if put.kind == BucketConfiguration::Versioning {
+        put.check_versioning(document)?;
+    }
     // The simple kinds are only parsed. They are stored as normalised XML instead of the client's text.
     let store = |xml: String| Change::set(put.kind, xml.into());
     Ok(match put.kind {
         BucketConfiguration::Abac => store(abac_xml(document)?),
         BucketConfiguration::Accelerate => store(accelerate_xml(document)?),
+        BucketConfiguration::Encryption => store(put.read_encryption(document)?.to_xml()),
         BucketConfiguration::RequestPayment => store(RequestPayment::parse(document)?.to_xml()),
 
         BucketConfiguration::Analytics | BucketConfiguration::IntelligentTiering | BucketConfiguration::Metrics => {
             stored_only::change(bucket.configuration(), put, document)?
         }
         BucketConfiguration::Compartment => compartment::change(exchange, bucket.configuration(), document).await?,
+        BucketConfiguration::Cors => cors::change(exchange, put.read_cors(document)?).await?,
         BucketConfiguration::DefaultStorageClass => {
             default_class::change(exchange, bucket.configuration(), document).await?
         }
         BucketConfiguration::Inventory => inventory::change(exchange, bucket, put.id.as_deref(), document).await?,
-        BucketConfiguration::Lifecycle => lifecycle::change(exchange, document, put.minimum_size).await?,
+        BucketConfiguration::Lifecycle => lifecycle::change(exchange, bucket.configuration(), put, document).await?,
         BucketConfiguration::Notification => {
             notification::change(exchange, bucket.configuration(), put, document).await?
         }

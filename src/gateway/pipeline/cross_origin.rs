@@ -13,11 +13,13 @@ use cairn_s3::cors::CrossOriginRequest;
 use cairn_s3::operation::S3Request;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
-use http::{Method, StatusCode};
+use http::header::VARY;
+use http::request::Parts;
+use http::{HeaderValue, Method, StatusCode};
 
 use crate::gateway::Gateway;
 use crate::limits::RULES_WAIT_MAX;
-use crate::request::Answer;
+use crate::request::{Answer, Notes};
 
 /// A cross-origin request, and the bucket whose rules apply to it.
 pub(super) struct CorsLookup<'a> {
@@ -83,6 +85,14 @@ pub(super) fn add_default_headers(gateway: &Gateway, head: &RequestHead<'_>, ans
     if !default_origins.is_empty() && *head.method != Method::OPTIONS {
         let cross_origin = CrossOriginRequest::of_request(head.method, head.headers);
         default_origins.write_headers(cross_origin.as_ref(), &mut answer.head.headers);
+    }
+}
+
+/// Adds `Vary: Origin` if the request's bucket has `ResponseVary`. Uses the bucket that the request has looked up.
+pub(super) fn add_requested_vary(parts: &Parts, answer: &mut Answer) {
+    let Some(notes) = Notes::of(parts) else { return };
+    if notes.bucket_log.lock().bucket.as_ref().and_then(|bucket| bucket.cors()?.response_vary) == Some(true) {
+        answer.head.headers.entry(VARY).or_insert_with(|| HeaderValue::from_static("Origin"));
     }
 }
 

@@ -136,6 +136,7 @@ impl Report {
             status: Some(progress.status.map_or(CLIENT_HAS_LEFT, u16::from)),
             error,
             sent_bytes: progress.sent_bytes,
+            received_bytes: Some(progress.received_bytes),
             object_size: is_upload.then_some(head.decoded_bytes.unwrap_or(progress.received_bytes)).or(object_size),
             total_time: Some(took),
             turn_around_time: progress.first_byte,

@@ -22,7 +22,7 @@ use hyper::body::Incoming;
 use tracing::Instrument;
 
 use super::bucket_log::note_named_bucket;
-use super::cross_origin::{CorsLookup, add_default_headers};
+use super::cross_origin::{CorsLookup, add_default_headers, add_requested_vary};
 use super::dispatch::dispatch;
 use super::incoming::Arrival;
 use super::known_host::note_s3_host;
@@ -142,6 +142,7 @@ pub(super) async fn answer_numbered(
         // Boxed, so that the futures of requests without an `Origin` stay small.
         Box::pin(cors.add_headers(&gateway, namespace, &mut answer)).await;
     } else {
+        add_requested_vary(&parts, &mut answer);
         add_default_headers(&gateway, &RequestHead::of(&parts), &mut answer);
     }
     let response = responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());

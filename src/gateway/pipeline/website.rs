@@ -16,7 +16,7 @@ use http::{Method, Request, Response, Uri};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
-use super::cross_origin::{CorsLookup, add_default_headers};
+use super::cross_origin::{CorsLookup, add_default_headers, add_requested_vary};
 use super::incoming::{Arrival, IncomingRequest};
 use super::known_host::note_website_host;
 use super::metering::Metering;
@@ -75,6 +75,7 @@ pub(crate) async fn answer_visitor(
         responder.log_refusal(&parts, operation, Some(&Caller::Anonymous), &error);
         responder.refuse(&parts, &error, ErrorFormat::Html)
     });
+    add_requested_vary(&parts, &mut answer);
     match cors {
         Some(cors) => Box::pin(cors.add_headers(&gateway, None, &mut answer)).await,
         None => add_default_headers(&gateway, &head, &mut answer),

@@ -157,7 +157,7 @@ impl Bucket {
     pub fn cors(&self) -> Option<&CorsConfiguration> {
         let read = || {
             let document = self.document(BucketConfiguration::Cors.parameter())?;
-            CorsConfiguration::parse(document)
+            CorsConfiguration::from_stored(document)
                 .inspect_err(|error| {
                     tracing::error!(
                         error = error.to_string(),

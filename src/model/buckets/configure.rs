@@ -48,7 +48,13 @@ impl Configured {
     }
 
     pub fn lifecycle(document: &[u8], minimum_size: MinimumSize) -> Result<Self, S3Error> {
-        let stored = LifecycleConfiguration { minimum_size, ..LifecycleConfiguration::parse(document)? }.to_stored();
+        Self::stored_lifecycle(
+            LifecycleConfiguration { minimum_size, ..LifecycleConfiguration::parse(document)? }.to_stored(),
+        )
+    }
+
+    /// Takes checked lifecycle rules in their stored form.
+    pub fn stored_lifecycle(stored: String) -> Result<Self, S3Error> {
         // Escaping can make the stored text longer than the client's.
         if stored.len() > LIFECYCLE_BODY_BYTES_MAX {
             return Err(document_too_large(LIFECYCLE_BODY_BYTES_MAX));

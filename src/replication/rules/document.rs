@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cairn_catalog::rows::{BucketAddress, MigrationId, RuleFilter};
+use cairn_s3::oss::replication::RuleLabels;
 use cairn_s3::replication::ReplicationConfiguration;
 use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, ClusterId, ErrorKind, HasKind, UnixMillis};
@@ -36,6 +37,8 @@ record! {
         4 => pub adopted: Vec<ClusterId>,
         /// Set if the destination is the source of a migration. Needs format 2.
         5 => pub write_back: Option<WriteBack>,
+        /// Set if the rule was added through OSS. Needs format 2.
+        6 => pub labels: Option<RuleLabels>,
     }
 }
 

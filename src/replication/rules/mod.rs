@@ -6,6 +6,7 @@
 
 mod document;
 mod history;
+mod requested;
 mod route;
 mod store;
 

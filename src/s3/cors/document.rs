@@ -4,9 +4,16 @@ use http::header::HeaderName;
 
 use super::rule::Pattern;
 use super::{CorsConfiguration, CorsMethod, CorsRule};
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{CORS_PATTERNS_MAX, CORS_RULES_MAX, RULE_ID_CHARS_MAX};
 use crate::xml::{Document, XmlWriter, invalid_value, missing, too_many, unexpected};
+
+/// Returns the end of a stored document with `ResponseVary`. The document is copied to linked regions, which may run an
+/// older release. Their parser skips a processing instruction, but would refuse all rules for an unknown element.
+fn stored_ending(response_vary: bool) -> &'static str {
+    if response_vary { "<?response-vary true?>" } else { "<?response-vary false?>" }
+}
 
 impl CorsConfiguration {
     /// Reads the document.
@@ -17,9 +24,23 @@ impl CorsConfiguration {
     /// `InvalidRequest` for too many rules, an unsupported method, or a second `*` in a pattern. `InvalidArgument` for
     /// a negative `MaxAgeSeconds`, an id that is too long, or a header with a line break.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
+        Self::parse_in(Dialect::S3, body)
+    }
+
+    /// Reads the result of [`Self::to_stored`].
+    pub fn from_stored(body: &[u8]) -> Result<Self, S3Error> {
+        let response_vary = [true, false].into_iter().find(|value| body.ends_with(stored_ending(*value).as_bytes()));
+        Ok(Self { response_vary, ..Self::parse(body)? })
+    }
+
+    pub(crate) fn parse_in(dialect: Dialect, body: &[u8]) -> Result<Self, S3Error> {
         let mut document = Document::open(body, "CORSConfiguration")?;
-        let mut rules = Vec::new();
+        let (mut rules, mut response_vary) = (Vec::new(), None);
         while let Some(name) = document.next_child()? {
+            if dialect == Dialect::Oss && name.eq_ignore_ascii_case("ResponseVary") && response_vary.is_none() {
+                response_vary = Some(document.boolean()?);
+                continue;
+            }
             if name != "CORSRule" {
                 return Err(unexpected(&name));
             }
@@ -30,14 +51,25 @@ impl CorsConfiguration {
             rules.push(CorsRule::parse(&mut document)?);
         }
         document.finish()?;
-        if rules.is_empty() { Err(missing("CORSRule")) } else { Ok(Self { rules }) }
+        if rules.is_empty() { Err(missing("CORSRule")) } else { Ok(Self { rules, response_vary }) }
     }
 
     /// Writes the document.
     pub fn to_xml(&self) -> String {
+        self.to_xml_in(Dialect::S3)
+    }
+
+    pub fn to_stored(&self) -> String {
+        self.to_xml() + self.response_vary.map_or("", stored_ending)
+    }
+
+    pub(crate) fn to_xml_in(&self, dialect: Dialect) -> String {
         let mut xml = XmlWriter::new("CORSConfiguration");
         for rule in &self.rules {
             rule.write(&mut xml);
+        }
+        if let (Dialect::Oss, Some(response_vary)) = (dialect, self.response_vary) {
+            xml.value("ResponseVary", response_vary);
         }
         xml.finish()
     }

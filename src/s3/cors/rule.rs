@@ -34,6 +34,8 @@ pub struct CorsRule {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CorsConfiguration {
     pub(super) rules: Vec<CorsRule>,
+    /// OSS's `ResponseVary`: whether answers to requests without an origin get `Vary: Origin` too.
+    pub response_vary: Option<bool>,
 }
 
 impl CorsMethod {

@@ -184,3 +184,17 @@ proptest! {
         let _ = ask(&origin, "GET", &origin);
     }
 }
+
+#[test]
+fn response_vary_is_stored_in_a_form_that_the_parser_for_s3_skips() {
+    let sent = "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>*</AllowedOrigin>\
+                </CORSRule></CORSConfiguration>";
+    let plain = CorsConfiguration::parse(sent.as_bytes()).expect("valid rules");
+    for value in [true, false] {
+        let rules = CorsConfiguration { response_vary: Some(value), ..plain.clone() };
+        let stored = rules.to_stored();
+        assert_eq!(stored, format!("{}<?response-vary {value}?>", plain.to_xml()));
+        assert_eq!(CorsConfiguration::from_stored(stored.as_bytes()), Ok(rules));
+        assert_eq!(CorsConfiguration::parse(stored.as_bytes()), Ok(plain.clone()));
+    }
+}

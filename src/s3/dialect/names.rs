@@ -36,6 +36,7 @@ pub(super) const ANSWER_HEADERS: &[(&str, &str)] = &[
 
 /// The other `x-oss-*` headers that are read, or that are safe to ignore. Every unlisted one gets 501.
 pub(super) const OWN_HEADERS: &[&str] = &[
+    "x-oss-allow-same-action-overlap",
     "x-oss-callback",
     "x-oss-callback-var",
     "x-oss-complete-all",

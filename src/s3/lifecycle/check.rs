@@ -1,6 +1,7 @@
 //! Checks that the elements of a lifecycle configuration fit together.
 
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 
 use cairn_types::KEY_BYTES_MAX;
 
@@ -11,7 +12,7 @@ use crate::tagging::{TagHolder, TagSet};
 use crate::xml::{malformed, missing};
 
 impl LifecycleConfiguration {
-    pub(super) fn check(&self) -> Result<(), S3Error> {
+    pub(crate) fn check(&self) -> Result<(), S3Error> {
         if self.rules.is_empty() {
             return Err(missing("Rule"));
         }
@@ -35,7 +36,7 @@ impl LifecycleConfiguration {
 }
 
 fn check_rule(rule: &LifecycleRule) -> Result<(), S3Error> {
-    let removes = rule.expiration.is_some() || rule.noncurrent_expiration.is_some() || rule.abort_days.is_some();
+    let removes = rule.expiration.is_some() || rule.noncurrent_expiration.is_some() || rule.abort.is_some();
     if !removes && rule.transitions.is_empty() && rule.noncurrent_transitions.is_empty() {
         return Err(malformed("Rule", "must have at least one action"));
     }
@@ -43,7 +44,8 @@ fn check_rule(rule: &LifecycleRule) -> Result<(), S3Error> {
         return refuse("No key can have both prefixes of the Filter");
     };
     check_conditions(&conditions)?;
-    if rule.abort_days.is_some() && (conditions.has_size() || !conditions.tags.is_empty()) {
+    let excludes_tags = conditions.excluded.iter().any(|not| not.tag.is_some());
+    if rule.abort.is_some() && (conditions.has_size() || excludes_tags || !conditions.tags.is_empty()) {
         return refuse("AbortIncompleteMultipartUpload cannot be specified with Tags or Object Size");
     }
     let expiration = match rule.expiration {
@@ -60,6 +62,10 @@ fn check_rule(rule: &LifecycleRule) -> Result<(), S3Error> {
 }
 
 fn check_conditions(conditions: &Conditions) -> Result<(), S3Error> {
+    for not in &conditions.excluded {
+        let (prefix, tags) = (Some(not.prefix.clone()), not.tag.iter().cloned().collect());
+        check_conditions(&Conditions { prefix, tags, ..Conditions::default() })?;
+    }
     let prefix = conditions.prefix();
     if prefix.len() > KEY_BYTES_MAX {
         return Err(S3Error::invalid_argument("Prefix", prefix, "The prefix is longer than any object key"));
@@ -81,7 +87,7 @@ fn check_conditions(conditions: &Conditions) -> Result<(), S3Error> {
 /// Checks that each colder class comes on a later day, and the expiration last.
 fn check_order(mut transitions: Vec<Transition>, expiration: Option<When>) -> Result<(), S3Error> {
     let times = || transitions.iter().map(|transition| transition.when).chain(expiration);
-    if times().any(When::is_date) && !times().all(When::is_date) {
+    if times().zip(times().skip(1)).any(|(one, next)| discriminant(&one) != discriminant(&next)) {
         return refuse("Found mixed 'Date' and 'Days' based Expiration and Transition actions");
     }
     transitions.sort_by_key(|transition| coldness(transition.class));
@@ -90,13 +96,13 @@ fn check_order(mut transitions: Vec<Transition>, expiration: Option<When>) -> Re
         if warm.class == cold.class {
             return Err(S3Error::invalid_argument("StorageClass", name, format!("Two transitions go to {name}")));
         }
-        if cold.when <= warm.when {
+        if !cold.when.follows(warm.when) {
             let message = format!("The transition to {name} must come later than the transition to {warm_name}");
             return Err(S3Error::invalid_argument("StorageClass", name, message));
         }
     }
     match transitions.last().zip(expiration) {
-        Some((last, expiration)) if expiration <= last.when => {
+        Some((last, expiration)) if !expiration.follows(last.when) => {
             let name = last.class.as_str();
             let message = format!("The expiration must come later than the transition to {name}");
             Err(S3Error::invalid_argument("StorageClass", name, message))

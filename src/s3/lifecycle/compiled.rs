@@ -126,7 +126,9 @@ impl Lifecycle {
 /// Collects the actions of the enabled rules by their conditions. Of two actions that differ only in their number of
 /// days, or only in their date, the earlier one is kept.
 fn merge(rules: &[LifecycleRule]) -> BTreeMap<Conditions, Vec<Clause>> {
-    let kind = |clause: &Clause| (clause.target, clause.action, clause.when.map(When::is_date));
+    let kind = |clause: &Clause| {
+        (clause.target, clause.action, clause.when.map(|when| (when.is_date(), when.created_before())))
+    };
     let mut merged = BTreeMap::<Conditions, Vec<Clause>>::new();
     for (index, rule) in rules.iter().enumerate().filter(|(_, rule)| rule.status == Switch::Enabled) {
         let Some(conditions) = rule.scope.conditions() else { continue };
@@ -152,7 +154,7 @@ fn clauses_of(index: usize, rule: &LifecycleRule) -> Vec<Clause> {
             clause(Target::Current, Action::Expire, Some(days)),
             clause(Target::LoneMarker, Action::Remove, Some(days)),
         ],
-        Some(Expiration::At(date @ When::Date(_))) => vec![clause(Target::Current, Action::Expire, Some(date))],
+        Some(Expiration::At(date)) => vec![clause(Target::Current, Action::Expire, Some(date))],
         Some(Expiration::LoneMarkers(true)) => vec![clause(Target::LoneMarker, Action::Remove, None)],
         Some(Expiration::LoneMarkers(false)) | None => Vec::new(),
     };
@@ -163,6 +165,6 @@ fn clauses_of(index: usize, rule: &LifecycleRule) -> Vec<Clause> {
         clauses.push(noncurrent(transition.age, Action::Transition(transition.class)));
     }
     clauses.extend(rule.noncurrent_expiration.map(|age| noncurrent(age, Action::Remove)));
-    clauses.extend(rule.abort_days.map(|days| clause(Target::Upload, Action::Abort, Some(When::Days(days)))));
+    clauses.extend(rule.abort.map(|when| clause(Target::Upload, Action::Abort, Some(when))));
     clauses
 }

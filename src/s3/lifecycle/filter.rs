@@ -23,6 +23,15 @@ pub struct Conditions {
     pub larger_than: Option<u64>,
     /// In bytes, exclusive.
     pub smaller_than: Option<u64>,
+    /// The rule spares an object that fits any of these.
+    pub excluded: Vec<Exclusion>,
+}
+
+/// OSS's `Not`. An object fits if it has both the prefix and the tag.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Exclusion {
+    pub prefix: String,
+    pub tag: Option<Tag>,
 }
 
 impl Scope {
@@ -39,6 +48,7 @@ impl Scope {
             tags: direct.tags.iter().filter(|tag| !and.tags.contains(tag)).chain(&and.tags).cloned().collect(),
             larger_than: direct.larger_than.max(and.larger_than),
             smaller_than: direct.smaller_than.into_iter().chain(and.smaller_than).min(),
+            excluded: direct.excluded.iter().chain(&and.excluded).cloned().collect(),
         })
     }
 
@@ -84,10 +94,12 @@ impl Conditions {
     }
 
     /// Returns whether an object meets the conditions besides the prefix.
-    pub(super) fn admit(&self, size: u64, tags: &[Tag]) -> bool {
+    pub(super) fn admit(&self, key: &str, size: u64, tags: &[Tag]) -> bool {
+        let fits = |not: &Exclusion| key.starts_with(&not.prefix) && not.tag.iter().all(|tag| tags.contains(tag));
         self.larger_than.is_none_or(|bound| size > bound)
             && self.smaller_than.is_none_or(|bound| size < bound)
             && self.tags.iter().all(|tag| tags.contains(tag))
+            && !self.excluded.iter().any(fits)
     }
 
     fn read_one(&mut self, document: &mut Document<'_>, name: &str) -> Result<(), S3Error> {
@@ -110,7 +122,7 @@ impl Conditions {
         Ok(())
     }
 
-    fn write(&self, xml: &mut XmlWriter) {
+    pub(crate) fn write(&self, xml: &mut XmlWriter) {
         xml.optional("Prefix", self.prefix.as_deref());
         for (key, value) in &self.tags {
             xml.open("Tag").text("Key", key).text("Value", value).close();

@@ -55,7 +55,9 @@ impl MinimumSize {
 impl IntoResponse for LifecycleConfiguration {
     fn into_response(self) -> Response {
         let mut response = Response::xml(StatusCode::OK, self.to_xml());
-        response.head.text(MINIMUM_SIZE_HEADER, self.minimum_size.as_str());
+        if self.minimum_size != MinimumSize::None {
+            response.head.text(MINIMUM_SIZE_HEADER, self.minimum_size.as_str());
+        }
         response
     }
 }

@@ -26,13 +26,15 @@ mod rule;
 mod write;
 
 pub use compiled::Lifecycle;
-pub use filter::{Conditions, Scope};
+pub use filter::{Conditions, Exclusion, Scope};
 pub use headers::{MINIMUM_SIZE_HEADER, RemovalNotice};
 pub use plan::{Action, Content, Day, Plan, Standing, Step, Subject, Terms};
+pub(crate) use read::{in_range, parse_date};
 pub use rule::{
     Expiration, LifecycleConfiguration, LifecycleRule, MinimumSize, NoncurrentAge, NoncurrentTransition, Transition,
     When, coldness,
 };
+pub(crate) use write::write_when;
 
 /// The name of the bucket document that holds the rules.
 pub const DOCUMENT: &str = "lifecycle";

@@ -95,7 +95,9 @@ impl Lifecycle {
         let Content { size, class, tags } =
             subject.content.unwrap_or(Content { size: 0, class: StorageClass::Standard, tags: &[] });
         let mut plan = Plan::default();
-        for selection in self.candidates(subject.key, tags).filter(|found| found.conditions.admit(size, tags)) {
+        for selection in
+            self.candidates(subject.key, tags).filter(|found| found.conditions.admit(subject.key, size, tags))
+        {
             let can_move = |to| {
                 subject.content.is_some()
                     && coldness(to) > coldness(class)
@@ -111,6 +113,8 @@ impl Lifecycle {
                     None => subject.since,
                     Some(When::Date(date)) => date,
                     Some(When::Days(days)) => terms.day.after(subject.since, days),
+                    Some(When::CreatedBefore(date)) if subject.since < date => terms.day.after(subject.since, 0),
+                    Some(When::CreatedBefore(_)) => continue,
                 };
                 if earliest.is_none_or(|known| (at, clause.rule) < (known.at, known.rule)) {
                     *earliest = Some(Step { action: clause.action, at, rule: clause.rule });
@@ -122,7 +126,8 @@ impl Lifecycle {
 
     fn smallest_object(&self, class: StorageClass, terms: &Terms) -> u64 {
         let default = match (self.minimum_size, class) {
-            (MinimumSize::VariesByClass, StorageClass::Glacier | StorageClass::DeepArchive) => 0,
+            (MinimumSize::VariesByClass, StorageClass::Glacier | StorageClass::DeepArchive)
+            | (MinimumSize::None, _) => 0,
             _ => TRANSITION_BYTES_MIN,
         };
         terms.smallest.iter().find(|(known, _)| *known == class).map_or(default, |(_, size)| *size)

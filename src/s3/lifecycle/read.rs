@@ -15,6 +15,7 @@ use super::{
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::parse_iso_date;
 use crate::limits::{LIFECYCLE_DAYS_MAX, LIFECYCLE_KEPT_VERSIONS_MAX, LIFECYCLE_RULES_MAX};
+use crate::oss;
 use crate::replication::Switch;
 use crate::xml::{Document, malformed, missing, too_many, unexpected};
 
@@ -44,8 +45,11 @@ impl LifecycleConfiguration {
         Self::read(body, Source::Request)
     }
 
-    /// Reads the result of [`Self::to_stored`].
+    /// Reads the result of [`Self::to_stored`], or rules that are stored in OSS's spelling.
     pub fn from_stored(body: &[u8]) -> Result<Self, S3Error> {
+        if oss::lifecycle::is_stored(body) {
+            return oss::lifecycle::from_stored(body);
+        }
         Self::read(body, Source::Storage)
     }
 
@@ -113,7 +117,7 @@ fn read_rule(document: &mut Document<'_>) -> Result<LifecycleRule, S3Error> {
         transitions,
         noncurrent_expiration,
         noncurrent_transitions,
-        abort_days,
+        abort: abort_days.map(When::Days),
     })
 }
 
@@ -128,7 +132,7 @@ fn read_expiration(document: &mut Document<'_>) -> Result<Expiration, S3Error> {
         expiration = Some(match name.as_str() {
             "Days" | "Date" | "ExpiredObjectDeleteMarker" if expiration.is_some() => return Err(not_one()),
             "Days" => Expiration::At(When::Days(number(document, "Days", 1..=LIFECYCLE_DAYS_MAX)?)),
-            "Date" => Expiration::At(When::Date(read_date(document)?)),
+            "Date" => Expiration::At(When::Date(parse_date("Date", &document.text()?)?)),
             "ExpiredObjectDeleteMarker" => Expiration::LoneMarkers(document.boolean()?),
             _ => return Err(unknown(&name)),
         });
@@ -145,7 +149,7 @@ fn read_transition(document: &mut Document<'_>) -> Result<Transition, S3Error> {
                 return Err(malformed("Transition", "may have only one of Days and Date"));
             }
             "Days" => when = Some(When::Days(number(document, "Days", 0..=LIFECYCLE_DAYS_MAX)?)),
-            "Date" => when = Some(When::Date(read_date(document)?)),
+            "Date" => when = Some(When::Date(parse_date("Date", &document.text()?)?)),
             "StorageClass" if class.is_none() => class = Some(read_class(document)?),
             _ => return Err(unknown(&name)),
         }
@@ -196,17 +200,17 @@ fn read_class(document: &mut Document<'_>) -> Result<StorageClass, S3Error> {
 }
 
 /// Reads a time of ISO 8601, or a day such as `2030-01-01`.
-fn read_date(document: &mut Document<'_>) -> Result<UnixMillis, S3Error> {
-    let text = document.text()?;
-    let date = parse_iso_date(&text).or_else(|| parse_iso_date(&format!("{}T00:00:00Z", text.trim())));
+pub(crate) fn parse_date(element: &'static str, text: &str) -> Result<UnixMillis, S3Error> {
+    let invalid = |demand| S3Error::invalid_argument(element, text, format!("'{element}' must be {demand}"));
+    let date = parse_iso_date(text).or_else(|| parse_iso_date(&format!("{}T00:00:00Z", text.trim())));
     // The parser turns all earlier times into the start of 1970. A mistyped year, or the zero time of Go, would then
     // expire every object at once.
     let is_clamped = date == Some(UnixMillis(0)) && !text.trim().starts_with("1970");
     match date {
-        None => Err(malformed("Date", "must be a time such as 2030-01-01T00:00:00Z")),
-        Some(_) if is_clamped => Err(S3Error::invalid_argument("Date", text, "'Date' must be in 1970 or later")),
+        None => Err(malformed(element, "must be a time such as 2030-01-01T00:00:00Z")),
+        Some(_) if is_clamped => Err(invalid("in 1970 or later")),
         Some(date) if date.0 % DAY_MILLIS == 0 => Ok(date),
-        Some(_) => Err(S3Error::invalid_argument("Date", text, "'Date' must be at midnight GMT")),
+        Some(_) => Err(invalid("at midnight GMT")),
     }
 }
 
@@ -215,7 +219,14 @@ pub(super) fn number<T: TryFrom<i64>>(
     element: &'static str,
     allowed: RangeInclusive<i64>,
 ) -> Result<T, S3Error> {
-    let value: i64 = document.value(|text| text.parse().ok())?;
+    in_range(element, document.value(|text| text.parse().ok())?, allowed)
+}
+
+pub(crate) fn in_range<T: TryFrom<i64>>(
+    element: &'static str,
+    value: i64,
+    allowed: RangeInclusive<i64>,
+) -> Result<T, S3Error> {
     T::try_from(value).ok().filter(|_| allowed.contains(&value)).ok_or_else(|| {
         let message = format!("'{element}' must be an integer from {} to {}", allowed.start(), allowed.end());
         S3Error::invalid_argument(element, value.to_string(), message)

@@ -37,8 +37,25 @@ pub struct LifecycleRule {
     pub transitions: Vec<Transition>,
     pub noncurrent_expiration: Option<NoncurrentAge>,
     pub noncurrent_transitions: Vec<NoncurrentTransition>,
-    /// `AbortIncompleteMultipartUpload`: days after the upload began.
-    pub abort_days: Option<u32>,
+    /// When an incomplete upload is aborted. Days count from its beginning.
+    pub abort: Option<When>,
+}
+
+impl LifecycleRule {
+    /// Returns the days of `AbortIncompleteMultipartUpload`.
+    pub fn abort_days(&self) -> Option<u32> {
+        if let Some(When::Days(days)) = self.abort { Some(days) } else { None }
+    }
+
+    /// Returns an element of the rule that S3's document cannot express.
+    pub(crate) fn element_only_in_oss(&self) -> Option<&'static str> {
+        let expiration = if let Some(Expiration::At(when)) = self.expiration { Some(when) } else { None };
+        let mut times = self.transitions.iter().map(|step| step.when).chain(expiration).chain(self.abort);
+        if times.any(|when| when.created_before().is_some()) {
+            return Some("CreatedBeforeDate");
+        }
+        self.scope.conditions().is_some_and(|conditions| !conditions.excluded.is_empty()).then_some("Not")
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,11 +71,22 @@ pub enum When {
     Days(u32),
     /// A midnight in UTC.
     Date(UnixMillis),
+    /// OSS's `CreatedBeforeDate`: after 0 days, but only for a subject that is older than this midnight in UTC.
+    CreatedBefore(UnixMillis),
 }
 
 impl When {
     pub(super) fn is_date(self) -> bool {
         matches!(self, Self::Date(_))
+    }
+
+    pub(super) fn created_before(self) -> Option<UnixMillis> {
+        if let Self::CreatedBefore(date) = self { Some(date) } else { None }
+    }
+
+    /// Returns whether this is a later stage in the life of an object. An earlier `CreatedBefore` selects older objects.
+    pub(super) fn follows(self, other: Self) -> bool {
+        if self.created_before().is_some() { self < other } else { self > other }
     }
 }
 
@@ -90,6 +118,8 @@ pub enum MinimumSize {
     AllClasses,
     /// Objects under 128 KiB move only to `GLACIER` and `DEEP_ARCHIVE`.
     VariesByClass,
+    /// Objects of every size move, as on OSS. S3's header has no such value.
+    None,
 }
 
 impl MinimumSize {
@@ -97,6 +127,7 @@ impl MinimumSize {
         match self {
             Self::AllClasses => "all_storage_classes_128K",
             Self::VariesByClass => "varies_by_storage_class",
+            Self::None => "none",
         }
     }
 

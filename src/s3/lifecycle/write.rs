@@ -5,7 +5,7 @@ use super::{Expiration, LifecycleConfiguration, LifecycleRule, NoncurrentAge, Wh
 use crate::xml::XmlWriter;
 
 impl LifecycleConfiguration {
-    /// Writes the document of S3's API.
+    /// Writes the document of S3's API. The rules must be free of elements that only OSS has.
     pub fn to_xml(&self) -> String {
         self.write_rules().finish()
     }
@@ -48,16 +48,17 @@ fn write_rule(xml: &mut XmlWriter, rule: &LifecycleRule) {
         write_age(xml.open("NoncurrentVersionExpiration"), age);
         xml.close();
     }
-    if let Some(days) = rule.abort_days {
+    if let Some(days) = rule.abort_days() {
         xml.open("AbortIncompleteMultipartUpload").value("DaysAfterInitiation", days).close();
     }
     xml.close();
 }
 
-fn write_when(xml: &mut XmlWriter, when: When) -> &mut XmlWriter {
+pub(crate) fn write_when(xml: &mut XmlWriter, when: When) -> &mut XmlWriter {
     match when {
         When::Days(days) => xml.value("Days", days),
         When::Date(date) => xml.value("Date", date),
+        When::CreatedBefore(date) => xml.value("CreatedBeforeDate", date),
     }
 }
 

@@ -8,6 +8,7 @@ use cairn_types::record::{record, record_enum};
 use cairn_types::s3::Grant;
 
 pub use read::RequestedLogging;
+pub(crate) use read::{checked_key_part, parse_target};
 pub use write::flushed_response;
 
 /// The name of the bucket's stored document.
@@ -35,6 +36,18 @@ record! {
         9 => pub key_prefix: Option<String>,
         /// A journal lists only keys with this end.
         10 => pub key_suffix: Option<String>,
+        11 => pub layout: LogLayout,
+        /// Whether the caller who set the configuration has lent its own right to write into the target. The target
+        /// then needs no `Allow` for the service.
+        12 => pub has_lent_right: bool,
+    }
+}
+
+record_enum! {
+    /// The form of the keys and lines of access logs.
+    pub enum LogLayout {
+        1 => Aws,
+        2 => Oss,
     }
 }
 
@@ -57,6 +70,17 @@ record_enum! {
 }
 
 impl LoggingConfiguration {
+    /// Keeps the facts of `old` that no document shows, if the rest is the same. So a tool can write back the document
+    /// that it has read, in either dialect, without changing the logs.
+    pub fn succeeding(self, old: &Self) -> Self {
+        let like_old = Self { layout: old.layout, has_lent_right: old.has_lent_right, ..self.clone() };
+        if like_old == *old {
+            Self { has_lent_right: self.has_lent_right || old.has_lent_right, ..like_old }
+        } else {
+            self
+        }
+    }
+
     /// Returns whether `key` passes the filter.
     pub fn selects(&self, key: &str) -> bool {
         self.key_prefix.as_ref().is_none_or(|prefix| key.starts_with(prefix))

@@ -13,6 +13,8 @@ use crate::xml::{Document, invalid_value, missing, unexpected};
 pub struct RequestedLogging {
     pub configuration: LoggingConfiguration,
     pub grants: Vec<RequestedGrant>,
+    /// Whether the caller offers its own right to write into the target. Users of OSS give the target no policy.
+    pub lends_right: bool,
 }
 
 impl RequestedLogging {
@@ -84,13 +86,16 @@ fn next_named(document: &mut Document<'_>, name: &str) -> Result<bool, S3Error> 
     }
 }
 
-fn parse_target(text: &str) -> Result<BucketName, S3Error> {
+pub(crate) fn parse_target(text: &str) -> Result<BucketName, S3Error> {
     BucketName::parse(text)
         .map_err(|_| S3Error::new(S3ErrorCode::InvalidTargetBucketForLogging).element("TargetBucket", text))
 }
 
 fn read_key_part(document: &mut Document<'_>, name: &'static str, bytes_max: usize) -> Result<String, S3Error> {
-    let text = document.text()?;
+    checked_key_part(name, document.text()?, bytes_max)
+}
+
+pub(crate) fn checked_key_part(name: &'static str, text: String, bytes_max: usize) -> Result<String, S3Error> {
     if text.len() > bytes_max || text.contains('\0') {
         let message = format!("{name} may have at most {bytes_max} bytes, and no NUL.");
         return Err(S3Error::invalid_argument(name, text, message));

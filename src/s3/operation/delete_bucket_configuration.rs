@@ -17,6 +17,8 @@ pub struct DeleteBucketConfiguration {
     pub(crate) dialect: Dialect,
     /// Selects one configuration if a bucket can have several of this kind, as with inventories.
     pub id: Option<String>,
+    /// OSS's `?tagging=a,b` removes only the tags with these keys.
+    pub tag_keys: Option<Vec<String>>,
 }
 
 impl S3Operation for DeleteBucketConfiguration {
@@ -31,7 +33,21 @@ impl S3Operation for DeleteBucketConfiguration {
 
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let kind = request.configuration()?;
-        Ok(Self { bucket, dialect: request.dialect(), kind, id: request.query.nonempty("id").map(str::to_owned) })
+        let tag_keys = match (request.dialect(), kind) {
+            (Dialect::S3, BucketConfiguration::Logging) | (Dialect::Oss, BucketConfiguration::Replication) => {
+                return Err(S3Error::not_implemented_parameter(kind.parameter()));
+            }
+            (Dialect::Oss, BucketConfiguration::Tagging) => request.query.nonempty(kind.parameter()),
+            _ => None,
+        };
+        let tag_keys = tag_keys.map(|keys| keys.split(',').map(str::to_owned).collect());
+        Ok(Self {
+            bucket,
+            dialect: request.dialect(),
+            kind,
+            tag_keys,
+            id: request.query.nonempty("id").map(str::to_owned),
+        })
     }
 
     fn bucket(&self) -> Option<&BucketName> {

@@ -12,6 +12,7 @@ use super::{BodyKind, OperationName, S3Operation};
 use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::response::{IntoResponse, Response};
+use crate::tagging::TagSet;
 use crate::xml::XmlWriter;
 
 /// Reads one configuration of a bucket. The XML or JSON differs for each kind, so `Output` is a finished `Response`,
@@ -43,7 +44,7 @@ impl S3Operation for GetBucketConfiguration {
             bucket,
             dialect: request.dialect(),
             kind,
-            id: parameter("id"),
+            id: parameter(if kind == BucketConfiguration::ReplicationProgress { "rule-id" } else { "id" }),
             continuation_token: parameter("continuation-token"),
         })
     }
@@ -69,6 +70,9 @@ impl GetBucketConfiguration {
     /// Returns the response that S3 gives if this configuration was never set.
     pub fn answer_when_unset(&self) -> UnsetAnswer {
         let error = match self.kind.when_unset() {
+            WhenUnset::Error(S3ErrorCode::NoSuchTagSet) if self.dialect == Dialect::Oss => {
+                return UnsetAnswer::Document(TagSet::default().to_xml());
+            }
             WhenUnset::Error(code) => S3Error::new(code).element("BucketName", self.bucket.as_str()),
             WhenUnset::EmptyDocument(root) => return UnsetAnswer::Document(XmlWriter::new(root).finish()),
             WhenUnset::BucketOwnerPays => {
@@ -80,6 +84,11 @@ impl GetBucketConfiguration {
             WhenUnset::EmptyList(root) => {
                 let mut xml = XmlWriter::new(root);
                 xml.text("IsTruncated", "false");
+                return UnsetAnswer::Document(xml.finish());
+            }
+            WhenUnset::NoLiveChannels => {
+                let mut xml = XmlWriter::new("ListLiveChannelResult");
+                xml.text("Prefix", "").text("Marker", "").text("MaxKeys", "100").text("IsTruncated", "false");
                 return UnsetAnswer::Document(xml.finish());
             }
         };

@@ -58,6 +58,7 @@ mod list_parts;
 mod list_tags_for_resource;
 mod listen_bucket_notification;
 mod post_bucket_logging;
+mod post_bucket_replication;
 mod post_object;
 mod preflight;
 mod put_bucket_acl;
@@ -152,6 +153,7 @@ macro_rules! with_operations {
             get_bucket_acl::{GetBucketAcl},
             put_bucket_acl::{PutBucketAcl},
             post_bucket_logging::{PostBucketLogging},
+            post_bucket_replication::{PostBucketReplication, RuleEdit, PostBucketReplicationOutput},
             get_bucket_configuration::{GetBucketConfiguration, UnsetAnswer, GetBucketOwnershipControlsOutput},
             put_bucket_configuration::{PutBucketConfiguration, PutBucketConfigurationOutput},
             delete_bucket_configuration::{DeleteBucketConfiguration},

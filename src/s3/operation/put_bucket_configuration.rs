@@ -12,6 +12,7 @@ use crate::limits::{
     CONFIGURATION_BODY_BYTES_MAX, LIFECYCLE_BODY_BYTES_MAX, REPLICATION_BODY_BYTES_MAX, WEBSITE_BODY_BYTES_MAX,
 };
 use crate::logging::flushed_response;
+use crate::oss::lifecycle::Overlap;
 use crate::response::{EmptyOk, IntoResponse, NoContent, Response};
 
 /// Sets one configuration. The body holds the document, and `kind` determines how it is parsed.
@@ -30,6 +31,7 @@ pub struct PutBucketConfiguration {
     pub skips_test_event: bool,
     /// `x-amz-transition-default-minimum-object-size`, for lifecycle rules.
     pub minimum_size: MinimumSize,
+    pub(crate) overlap: Overlap,
 }
 
 impl S3Operation for PutBucketConfiguration {
@@ -43,6 +45,9 @@ impl S3Operation for PutBucketConfiguration {
 
     fn parse(request: RequestParameters<'_>, bucket: BucketName) -> Result<Self, S3Error> {
         let kind = request.configuration()?;
+        if (request.dialect(), kind) == (Dialect::Oss, BucketConfiguration::Replication) {
+            return Err(S3Error::not_implemented_parameter(kind.parameter()));
+        }
         let confirmed = request.headers.nonempty("x-amz-confirm-remove-self-bucket-access")?;
         let skips = request.headers.nonempty("x-amz-skip-destination-validation")?;
         Ok(Self {
@@ -54,6 +59,7 @@ impl S3Operation for PutBucketConfiguration {
             may_lock_out_self: confirmed.is_some_and(|text| text.eq_ignore_ascii_case("true")),
             skips_test_event: skips.is_some_and(|text| text.eq_ignore_ascii_case("true")),
             minimum_size: MinimumSize::read(request.headers)?,
+            overlap: Overlap::read(request.headers)?,
         })
     }
 
@@ -79,7 +85,7 @@ impl S3Operation for PutBucketConfiguration {
     }
 }
 
-/// S3 confirms some kinds of configuration with status 204, and the others with 200.
+/// S3 confirms some kinds of configuration with status 204, and the others with 200. OSS always answers 200.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PutBucketConfigurationOutput {
     pub kind: BucketConfiguration,
@@ -103,5 +109,9 @@ impl IntoResponse for PutBucketConfigurationOutput {
             }
             _ => EmptyOk.into_response(),
         }
+    }
+
+    fn into_oss_response(self) -> Response {
+        EmptyOk.into_response()
     }
 }

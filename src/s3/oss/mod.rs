@@ -2,6 +2,11 @@
 
 pub mod acl;
 pub(crate) mod bucket;
+mod bucket_encryption;
+pub(crate) mod lifecycle;
+mod logging;
 pub(crate) mod object_headers;
 pub mod overwrite;
+pub mod replication;
 pub(crate) mod request;
+mod settings;

@@ -22,7 +22,7 @@ enum Content {
 /// An element that fits its [`Shape`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Element {
-    name: &'static str,
+    pub(crate) name: &'static str,
     pub(crate) text: String,
     pub(crate) children: Vec<Element>,
 }

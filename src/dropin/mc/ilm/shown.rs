@@ -31,6 +31,7 @@ fn actions_text(rule: &LifecycleRule) -> Vec<String> {
         When::Days(1) => "after 1 day".to_owned(),
         When::Days(days) => format!("after {days} days"),
         When::Date(date) => format!("from {date}"),
+        When::CreatedBefore(date) => format!("if created before {date}"),
     };
     let age = |age: NoncurrentAge| {
         time(When::Days(age.days)) + &age.kept.map(|kept| format!(", except the newest {kept}")).unwrap_or_default()
@@ -48,7 +49,7 @@ fn actions_text(rule: &LifecycleRule) -> Vec<String> {
         actions.push(format!("move noncurrent versions to {} {}", step.class.as_str(), age(step.age)));
     }
     actions.extend(rule.noncurrent_expiration.map(|limit| format!("remove noncurrent versions {}", age(limit))));
-    actions.extend(rule.abort_days.map(|days| format!("abort uploads {}", time(When::Days(days)))));
+    actions.extend(rule.abort.map(|when| format!("abort uploads {}", time(when))));
     actions
 }
 
@@ -64,6 +65,7 @@ fn rule_json(rule: &LifecycleRule) -> Value {
     let time = |when| match when {
         When::Days(days) => json!({"Days": days}),
         When::Date(date) => json!({"Date": date.to_string()}),
+        When::CreatedBefore(date) => json!({"CreatedBeforeDate": date.to_string()}),
     };
     let age = |age: NoncurrentAge| json!({"NoncurrentDays": age.days, "NewerNoncurrentVersions": age.kept});
     let to = |class: StorageClass, mut step: Value| {
@@ -81,7 +83,7 @@ fn rule_json(rule: &LifecycleRule) -> Value {
         "Transition": one_or_list(rule.transitions.iter().map(|step| to(step.class, time(step.when))).collect()),
         "NoncurrentVersionExpiration": rule.noncurrent_expiration.map(age),
         "NoncurrentVersionTransition": one_or_list(noncurrent.collect()),
-        "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": rule.abort_days},
+        "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": rule.abort_days()},
     });
     match &rule.scope {
         Scope::Prefix(prefix) => shown["Prefix"] = json!(prefix),

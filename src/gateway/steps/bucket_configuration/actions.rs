@@ -8,7 +8,9 @@ use cairn_s3::operation::BucketConfiguration;
 pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
     match kind {
         BucketConfiguration::Abac => Action::GetBucketAbac,
-        BucketConfiguration::Accelerate => Action::GetAccelerateConfiguration,
+        BucketConfiguration::Accelerate | BucketConfiguration::TransferAcceleration => {
+            Action::GetAccelerateConfiguration
+        }
         BucketConfiguration::Analytics => Action::GetAnalyticsConfiguration,
         BucketConfiguration::Compartment => Action::GetBucketLocation,
         BucketConfiguration::Cors => Action::GetBucketCORS,
@@ -16,6 +18,7 @@ pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
         BucketConfiguration::IntelligentTiering => Action::GetIntelligentTieringConfiguration,
         BucketConfiguration::Inventory => Action::GetInventoryConfiguration,
         BucketConfiguration::Lifecycle | BucketConfiguration::DefaultStorageClass => Action::GetLifecycleConfiguration,
+        BucketConfiguration::LiveChannels => Action::ListBucket,
         BucketConfiguration::Logging => Action::GetBucketLogging,
         BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
             Action::GetBucketMetadataTableConfiguration
@@ -27,7 +30,9 @@ pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
         BucketConfiguration::Policy => Action::GetBucketPolicy,
         BucketConfiguration::PolicyStatus => Action::GetBucketPolicyStatus,
         BucketConfiguration::PublicAccessBlock => Action::GetBucketPublicAccessBlock,
-        BucketConfiguration::Replication => Action::GetReplicationConfiguration,
+        BucketConfiguration::Replication
+        | BucketConfiguration::ReplicationLocation
+        | BucketConfiguration::ReplicationProgress => Action::GetReplicationConfiguration,
         BucketConfiguration::RequestPayment => Action::GetBucketRequestPayment,
         BucketConfiguration::Tagging => Action::GetBucketTagging,
         BucketConfiguration::Versioning => Action::GetBucketVersioning,
@@ -39,7 +44,9 @@ pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
 pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
     match kind {
         BucketConfiguration::Abac => Action::PutBucketAbac,
-        BucketConfiguration::Accelerate => Action::PutAccelerateConfiguration,
+        BucketConfiguration::Accelerate | BucketConfiguration::TransferAcceleration => {
+            Action::PutAccelerateConfiguration
+        }
         BucketConfiguration::Analytics => Action::PutAnalyticsConfiguration,
         // No policy takes this action from the owner, so a move can always be undone.
         BucketConfiguration::Compartment => Action::PutBucketPolicy,
@@ -49,6 +56,8 @@ pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
         BucketConfiguration::Inventory => Action::PutInventoryConfiguration,
         // S3 has no action for the default class. The right to set lifecycle rules already decides about classes.
         BucketConfiguration::Lifecycle | BucketConfiguration::DefaultStorageClass => Action::PutLifecycleConfiguration,
+        // No request sets a live channel, which would write objects.
+        BucketConfiguration::LiveChannels => Action::PutObject,
         BucketConfiguration::Logging => Action::PutBucketLogging,
         BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
             Action::CreateBucketMetadataTableConfiguration
@@ -60,7 +69,9 @@ pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
         // The policy status is computed from the policy.
         BucketConfiguration::Policy | BucketConfiguration::PolicyStatus => Action::PutBucketPolicy,
         BucketConfiguration::PublicAccessBlock => Action::PutBucketPublicAccessBlock,
-        BucketConfiguration::Replication => Action::PutReplicationConfiguration,
+        BucketConfiguration::Replication
+        | BucketConfiguration::ReplicationLocation
+        | BucketConfiguration::ReplicationProgress => Action::PutReplicationConfiguration,
         BucketConfiguration::RequestPayment => Action::PutBucketRequestPayment,
         BucketConfiguration::Tagging => Action::PutBucketTagging,
         BucketConfiguration::Versioning => Action::PutBucketVersioning,

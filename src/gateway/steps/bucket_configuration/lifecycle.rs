@@ -2,22 +2,32 @@
 
 use cairn_model::buckets::{Bucket, Configured};
 use cairn_s3::S3Error;
-use cairn_s3::lifecycle::{DOCUMENT, LifecycleConfiguration, MinimumSize};
-use cairn_s3::operation::BucketConfiguration;
-use cairn_s3::response::{IntoResponse, Response};
+use cairn_s3::lifecycle::{DOCUMENT, LifecycleConfiguration};
+use cairn_s3::operation::{BucketConfiguration, GetBucketConfiguration, PutBucketConfiguration};
+use cairn_s3::response::Response;
 
 use super::{Change, unreadable_document};
 use crate::request::Exchange;
 use crate::steps::format::require_lifecycle_format;
 
 /// Returns the configuration, or `None` if the bucket has no rules.
-pub(crate) fn response(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
-    let Some(stored) = bucket.document(DOCUMENT) else { return Ok(None) };
-    let rules = LifecycleConfiguration::from_stored(stored);
-    Ok(Some(rules.map_err(|_| unreadable_document(BucketConfiguration::Lifecycle))?.into_response()))
+pub(crate) fn response(bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {
+    let found = stored(bucket)?.zip(bucket.document(DOCUMENT));
+    found.map(|(rules, document)| get.show_lifecycle(rules, document)).transpose()
 }
 
-pub(crate) async fn change(exchange: &Exchange, document: &[u8], minimum_size: MinimumSize) -> Result<Change, S3Error> {
+pub(super) fn stored(bucket: &Bucket) -> Result<Option<LifecycleConfiguration>, S3Error> {
+    let rules = bucket.document(DOCUMENT).map(|document| LifecycleConfiguration::from_stored(document));
+    rules.transpose().map_err(|_| unreadable_document(BucketConfiguration::Lifecycle))
+}
+
+pub(crate) async fn change(
+    exchange: &Exchange,
+    bucket: &Bucket,
+    put: &PutBucketConfiguration,
+    document: &[u8],
+) -> Result<Change, S3Error> {
     require_lifecycle_format(exchange, "PutBucketLifecycleConfiguration").await?;
-    Ok(Change::of(BucketConfiguration::Lifecycle, Configured::lifecycle(document, minimum_size)?))
+    let stored = put.read_lifecycle(document, bucket.settings.default_class)?;
+    Ok(Change::of(put.kind, Configured::stored_lifecycle(stored)?))
 }

@@ -6,6 +6,7 @@
 pub(crate) mod actions;
 pub(crate) mod by_id;
 pub(crate) mod compartment;
+pub(crate) mod cors;
 pub(crate) mod default_class;
 pub(crate) mod inventory;
 pub(crate) mod lifecycle;
@@ -14,6 +15,7 @@ pub(crate) mod notification;
 pub(crate) mod ownership;
 pub(crate) mod policy;
 pub(crate) mod replication;
+pub(crate) mod replication_state;
 pub(crate) mod stored_only;
 pub(crate) mod tagging;
 
@@ -155,9 +157,9 @@ mod tests {
         let documents = ["lifecycle", "ownershipControls", "replication", "tagging"]
             .map(|name| (name.to_owned(), Bytes::from("<Newer/>")));
         let bucket = Bucket::of(BucketFound { documents: documents.into(), ..BucketFound::default() });
-        assert_eq!(lifecycle::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(lifecycle::stored(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
         assert_eq!(ownership::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
-        assert_eq!(replication::response(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
+        assert_eq!(replication::stored(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
         assert_eq!(tagging::pairs(&bucket).err().map(|error| error.code), Some(S3ErrorCode::InternalError));
     }
 }

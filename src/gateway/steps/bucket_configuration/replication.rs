@@ -6,20 +6,25 @@ use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
 use cairn_replication::destinations::{self, Source};
 use cairn_replication::rules::{BaseConfiguration, Rule, Rules};
 use cairn_s3::operation::BucketConfiguration;
+use cairn_s3::oss::replication::RequestedRule;
 use cairn_s3::replication::{ReplicationConfiguration, Switch};
-use cairn_s3::response::Response;
 use cairn_s3::{S3Error, S3ErrorCode};
-use http::StatusCode;
+use cairn_types::s3::StorageClass;
 
 use super::{Change, unreadable_document};
 use crate::access::{AuthorisedBucket, require_on_all_keys};
 use crate::request::{Caller, Exchange, catalog_failed};
+use crate::steps::format::{OSS_SETTINGS_FORMAT, require_format};
 
-/// Returns the configuration, or `None` if the bucket has no rules.
-pub(crate) fn response(bucket: &Bucket) -> Result<Option<Response>, S3Error> {
-    let rules =
-        Rules::of_documents(&bucket.documents).map_err(|_| unreadable_document(BucketConfiguration::Replication))?;
-    Ok((!rules.is_empty()).then(|| Response::xml(StatusCode::OK, rules.configuration().to_xml())))
+pub(super) fn stored(bucket: &Bucket) -> Result<Rules, S3Error> {
+    Rules::of_documents(&bucket.documents).map_err(|_| unreadable_document(BucketConfiguration::Replication))
+}
+
+pub(super) fn position_of(rules: &Rules, id: &str) -> Result<usize, S3Error> {
+    if rules.is_empty() {
+        return Err(S3ErrorCode::ReplicationConfigurationNotFoundError.into());
+    }
+    rules.rules.iter().position(|rule| rule.s3.id == id).ok_or_else(|| S3ErrorCode::NoSuchReplicationRule.into())
 }
 
 pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, document: &[u8]) -> Result<Change, S3Error> {
@@ -36,7 +41,43 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, docum
         rules: &Rules::of_documents(&bucket.configuration().documents).unwrap_or_default(),
     };
     let rules = destinations::resolve(replication, source, configuration).await?;
-    require_rights_at_destinations(exchange, bucket, &rules).await?;
+    require_rights_at_destinations(exchange, bucket, &rules.rules).await?;
+    Ok(Change::rules(rules))
+}
+
+/// Adds one rule to those that the bucket has.
+pub(crate) async fn addition(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    id: &str,
+    rule: &RequestedRule,
+) -> Result<Change, S3Error> {
+    require_format(exchange, OSS_SETTINGS_FORMAT, "PutBucketReplication").await?;
+    let (replication, settings) = (exchange.gateway.replication(), &bucket.configuration().settings);
+    if matches!(settings.default_class, StorageClass::Glacier | StorageClass::DeepArchive) {
+        return Err(S3Error::with_message(S3ErrorCode::InvalidArgument, "An archive bucket cannot be replicated."));
+    }
+    let earlier = stored(bucket.configuration())?;
+    let source = Source {
+        address: &replication.address(bucket.qualified_name().namespace.as_str(), bucket.name()),
+        region: exchange.gateway.settings().region(),
+        rules: &earlier,
+        settings,
+        // The last two fields concern remotes, which a location cannot name.
+        is_by_administrator: false,
+        migrates_from: None,
+    };
+    let destination = destinations::locate(replication, source, &bucket.access().owner, rule).await?;
+    let kept = earlier.rules.len();
+    let rules = earlier.with_requested(id, rule, destination)?;
+    require_rights_at_destinations(exchange, bucket, &rules.rules[kept..]).await?;
+    Ok(Change::rules(rules))
+}
+
+/// Removes one rule, and keeps the others.
+pub(crate) fn removal_of(bucket: &Bucket, id: &str) -> Result<Change, S3Error> {
+    let mut rules = stored(bucket)?;
+    rules.rules.remove(position_of(&rules, id)?);
     Ok(Change::rules(rules))
 }
 
@@ -47,7 +88,7 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, docum
 async fn require_rights_at_destinations(
     exchange: &Exchange,
     source: &AuthorisedBucket,
-    rules: &Rules,
+    rules: &[Rule],
 ) -> Result<(), S3Error> {
     let owner = &source.access().owner;
     if matches!(exchange.caller.principal(), Principal::Account { id, .. } if id == owner)
@@ -56,7 +97,7 @@ async fn require_rights_at_destinations(
         return Ok(());
     }
     // A rule for a remote is the decision of an administrator.
-    for rule in &rules.rules {
+    for rule in rules {
         if rule.is_to_remote() {
             continue;
         }

@@ -11,8 +11,8 @@ use proptest::prelude::{Just, Strategy, any, prop_assert, prop_assert_eq, prop_o
 use proptest::sample::select;
 
 use crate::lifecycle::{
-    Action, Conditions, Content, Day, Expiration, Lifecycle, LifecycleConfiguration, LifecycleRule, MinimumSize,
-    NoncurrentAge, NoncurrentTransition, Scope, Standing, Step, Subject, Terms, Transition, When,
+    Action, Conditions, Content, Day, Exclusion, Expiration, Lifecycle, LifecycleConfiguration, LifecycleRule,
+    MinimumSize, NoncurrentAge, NoncurrentTransition, Scope, Standing, Step, Subject, Terms, Transition, When,
 };
 use crate::replication::{Switch, Tag};
 
@@ -33,7 +33,9 @@ fn conditions_of(rule: &LifecycleRule) -> Vec<Conditions> {
 
 fn fits(conditions: &Conditions, subject: &Subject<'_>) -> bool {
     let size = subject.content.map_or(0, |content| content.size);
-    conditions.prefix.iter().all(|prefix| subject.key.starts_with(prefix))
+    let lacks = |tag: &Tag| subject.content.is_none_or(|content| !content.tags.contains(tag));
+    conditions.excluded.iter().all(|not| !subject.key.starts_with(&not.prefix) || not.tag.iter().any(lacks))
+        && conditions.prefix.iter().all(|prefix| subject.key.starts_with(prefix))
         && conditions.tags.iter().all(|tag| subject.content.is_some_and(|content| content.tags.contains(tag)))
         && (conditions.larger_than.map_or(0, |bound| bound + 1)..conditions.smaller_than.unwrap_or(u64::MAX))
             .contains(&size)
@@ -59,15 +61,17 @@ fn orders_of(rule: &LifecycleRule, subject: &Subject<'_>) -> Vec<(Action, When)>
                 orders.extend((!is_kept).then_some((action, When::Days(age.days))));
             }
         }
-        (Standing::Upload, _) => orders.extend(rule.abort_days.map(|days| (Action::Abort, When::Days(days)))),
+        (Standing::Upload, _) => orders.extend(rule.abort.map(|when| (Action::Abort, when))),
         (Standing::Current | Standing::LoneMarker, _) => {}
     }
+    orders.retain(|(_, when)| !matches!(when, When::CreatedBefore(date) if *date <= subject.since));
     orders
 }
 
 fn time_of(when: When, since: UnixMillis, day: Day) -> UnixMillis {
     match (when, day) {
         (When::Date(date), _) => date,
+        (When::CreatedBefore(_), _) => time_of(When::Days(0), since, day),
         (When::Days(days), Day::Short(length)) => UnixMillis(since.0 + (length * days).as_secs() * 1_000),
         (When::Days(days), Day::Real) => {
             let mut midnights = (0..100).map(|day| day * DAY);
@@ -128,18 +132,27 @@ fn key(length_max: usize) -> impl Strategy<Value = String> {
 
 fn conditions() -> impl Strategy<Value = Conditions> {
     let positive = size().prop_map(|size| size.max(1));
-    (weighted(0.7, key(3)), weighted(0.4, tags(2)), weighted(0.15, size()), weighted(0.15, positive)).prop_map(
-        |(prefix, tags, larger_than, smaller_than)| Conditions {
+    let not = (key(3), tags(1)).prop_map(|(prefix, mut tags)| Exclusion { prefix, tag: tags.pop() });
+    (
+        weighted(0.1, vec(not, 1..3)),
+        weighted(0.7, key(3)),
+        weighted(0.4, tags(2)),
+        weighted(0.15, size()),
+        weighted(0.15, positive),
+    )
+        .prop_map(|(excluded, prefix, tags, larger_than, smaller_than)| Conditions {
             prefix,
             tags: tags.unwrap_or_default(),
             larger_than,
             smaller_than,
-        },
-    )
+            excluded: excluded.unwrap_or_default(),
+        })
 }
 
 fn rule() -> impl Strategy<Value = LifecycleRule> {
-    let when = || prop_oneof![3 => (1..6_u32).prop_map(When::Days), 1 => (0..8_u64).prop_map(|day| When::Date(UnixMillis(day * DAY)))];
+    let date = || (0..8_u64).prop_map(|day| UnixMillis(day * DAY));
+    let abort = || prop_oneof![5 => (1..6_u32).prop_map(When::Days), 1 => date().prop_map(When::CreatedBefore)];
+    let when = || prop_oneof![3 => abort(), 1 => date().prop_map(When::Date)];
     let age = || (1..6_u32, weighted(0.4, 1..4_u32)).prop_map(|(days, kept)| NoncurrentAge { days, kept });
     let scope = prop_oneof![
         1 => weighted(0.9, key(3)).prop_map(Scope::Prefix),
@@ -149,9 +162,9 @@ fn rule() -> impl Strategy<Value = LifecycleRule> {
         prop_oneof![3 => when().prop_map(Expiration::At), 1 => any::<bool>().prop_map(Expiration::LoneMarkers)];
     let transition = (when(), cold_class()).prop_map(|(when, class)| Transition { when, class });
     let noncurrent = (age(), cold_class()).prop_map(|(age, class)| NoncurrentTransition { age, class });
-    let removals = (weighted(0.4, expiration), weighted(0.3, age()), weighted(0.3, 1..6_u32));
+    let removals = (weighted(0.4, expiration), weighted(0.3, age()), weighted(0.3, abort()));
     (0..8, scope, removals, vec(transition, 0..3), vec(noncurrent, 0..3)).prop_map(
-        |(die, scope, (expiration, noncurrent_expiration, abort_days), transitions, noncurrent_transitions)| {
+        |(die, scope, (expiration, noncurrent_expiration, abort), transitions, noncurrent_transitions)| {
             let (id, status) = (String::new(), Switch::of(die > 0));
             LifecycleRule {
                 id,
@@ -161,7 +174,7 @@ fn rule() -> impl Strategy<Value = LifecycleRule> {
                 transitions,
                 noncurrent_expiration,
                 noncurrent_transitions,
-                abort_days,
+                abort,
             }
         },
     )
@@ -217,7 +230,7 @@ proptest! {
 
     #[test]
     fn a_written_rule_is_read_as_the_same_rule_or_gets_the_error_of_its_check(all in configuration()) {
-        for rule in all.rules {
+        for rule in all.rules.into_iter().filter(|rule| rule.element_only_in_oss().is_none()) {
             let rules = vec![LifecycleRule { id: " <&\"\r\n é".to_owned(), ..rule }];
             let one = LifecycleConfiguration { rules, minimum_size: all.minimum_size };
             let read = LifecycleConfiguration::from_stored(one.to_stored().as_bytes());

@@ -13,6 +13,8 @@ pub(crate) enum WhenUnset {
     /// 200 with an empty list, or an error if the request names an id. Used if a bucket can have several configurations
     /// of this kind, each with an id. The string is the name of the list's root element.
     EmptyList(&'static str),
+    /// 200 with an empty list. Scripts that clean up an OSS bucket ask for its live channels.
+    NoLiveChannels,
 }
 
 macro_rules! optional {
@@ -132,9 +134,14 @@ bucket_configurations! {
         delete: "DeleteBucketLifecycle",
         unset: WhenUnset::Error(S3ErrorCode::NoSuchLifecycleConfiguration),
     }
+    LiveChannels "live" {
+        get: "ListLiveChannel",
+        unset: WhenUnset::NoLiveChannels,
+    }
     Logging "logging" {
         get: "GetBucketLogging",
         put: "PutBucketLogging",
+        delete: "DeleteBucketLogging",
         unset: WhenUnset::EmptyDocument("BucketLoggingStatus"),
     }
     Metadata "metadataConfiguration" {
@@ -191,6 +198,14 @@ bucket_configurations! {
         delete: "DeleteBucketReplication",
         unset: WhenUnset::Error(S3ErrorCode::ReplicationConfigurationNotFoundError),
     }
+    ReplicationLocation "replicationLocation" {
+        get: "GetBucketReplicationLocation",
+        unset: WhenUnset::EmptyDocument("ReplicationLocation"),
+    }
+    ReplicationProgress "replicationProgress" {
+        get: "GetBucketReplicationProgress",
+        unset: WhenUnset::Error(S3ErrorCode::ReplicationConfigurationNotFoundError),
+    }
     RequestPayment "requestPayment" {
         get: "GetBucketRequestPayment",
         put: "PutBucketRequestPayment",
@@ -201,6 +216,10 @@ bucket_configurations! {
         put: "PutBucketTagging",
         delete: "DeleteBucketTagging",
         unset: WhenUnset::Error(S3ErrorCode::NoSuchTagSet),
+    }
+    TransferAcceleration "transferAcceleration" {
+        get: "GetBucketTransferAcceleration",
+        unset: WhenUnset::Error(S3ErrorCode::NoSuchTransferAccelerationConfiguration),
     }
     Versioning "versioning" {
         get: "GetBucketVersioning",

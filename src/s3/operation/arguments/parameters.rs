@@ -6,11 +6,13 @@ use cairn_types::{AccountId, BucketName, ObjectKey, UploadId, VersionId};
 use super::BucketConfiguration;
 use crate::acl::RequestedAcl;
 use crate::dialect::Dialect;
+use crate::dialect::names::all_sub_resources;
 use crate::encryption::RequestedEncryption;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, WebsiteRedirect, read_storage_class};
 use crate::limits::{LIST_ENTRIES_MAX, OSS_LIST_ENTRIES_DEFAULT};
 use crate::lock::RequestedLock;
+use crate::names::{SUB_RESOURCES, has};
 use crate::operation::routing::ObjectName;
 use crate::oss::overwrite::Overwrite;
 use crate::query::Query;
@@ -57,7 +59,16 @@ impl RequestParameters<'_> {
 
     /// Returns the kind of bucket configuration that is named in the query, such as CORS for `?cors`.
     pub(crate) fn configuration(&self) -> Result<BucketConfiguration, S3Error> {
-        let kind = self.query.iter().find_map(|(name, _)| BucketConfiguration::from_name(name));
+        // A read ignores the other dialect's names: `?live=1&cors` asks S3 for the CORS rules.
+        let is_sub_resource = |name: &str| match self.dialect() {
+            Dialect::S3 => has(SUB_RESOURCES, name),
+            Dialect::Oss => all_sub_resources().any(|known| known == name),
+        };
+        let kind = self
+            .query
+            .iter()
+            .filter(|(name, _)| is_sub_resource(name))
+            .find_map(|(name, _)| BucketConfiguration::from_name(name));
         kind.ok_or_else(S3Error::not_implemented_operation)
     }
 

@@ -157,7 +157,8 @@ fn no_operation_is_both_served_and_not_built() {
         assert!(!is_served(name), "{name}");
     }
     for kind in BucketConfiguration::ALL {
-        assert!(has(SUB_RESOURCES, kind.parameter()), "{kind:?}");
+        let is_in_oss = crate::dialect::names::all_sub_resources().any(|name| name == kind.parameter());
+        assert!(has(SUB_RESOURCES, kind.parameter()) || is_in_oss, "{kind:?}");
         assert!(is_served(kind.operation_name()), "{kind:?}");
         for name in [kind.put_operation_name(), kind.delete_operation_name()].into_iter().flatten() {
             assert!(is_served(name) || has(OPERATIONS_NOT_BUILT, name), "{name}");
