@@ -35,6 +35,7 @@ class WatchedArena:
         self.arena = Arena(store, new_bucket_name("arena"), new_bucket_name("other"))
         self.arena_buckets.update((self.arena.bucket, self.arena.other))
         FILL[kind](self.s3, self.arena)
+        self.arena_buckets.update(name for name in buckets_of(self.s3) if name.startswith(f"{self.arena.bucket}-"))
         self.fingerprint = bucket_fingerprint if kind == "plain" else whole_fingerprint
         self.last = self.contents()
         self.suspects = []  # the cases that were sent since the last snapshot

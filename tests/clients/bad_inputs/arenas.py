@@ -6,9 +6,13 @@ There are arenas for ordinary requests, object locks, policies, replication rule
 import gzip
 import json
 
+from botocore.client import BaseClient
+
 from harness.inventory import put_inventory
 from harness.accounts import new_account
 from harness.default_class import put_default_class
+
+from .table import Arena
 
 FAR_AWAY = "2099-01-01T00:00:00Z"
 
@@ -123,6 +127,22 @@ def fill_replicated(s3, arena):
     s3.put_bucket_replication(Bucket=arena.bucket, ReplicationConfiguration={"Role": "kept", "Rules": [rule]})
 
 
+def fill_configured(s3: BaseClient, arena: Arena) -> None:
+    """Extends `fill_replicated` by more settings, and by two own buckets with versioning. The rule goes to `copy`."""
+    fill_replicated(s3, arena)
+    for name in ("copy", "spare"):
+        arena.ids[name] = f"{arena.bucket}-{name}"
+        s3.create_bucket(Bucket=arena.ids[name])
+        s3.put_bucket_versioning(Bucket=arena.ids[name], VersioningConfiguration={"Status": "Enabled"})
+    at, kept = {"Bucket": arena.bucket}, {"ID": "kept", "Prefix": "kept/", "Status": "Enabled"}
+    rule = kept | {"Destination": {"Bucket": f"arn:aws:s3:::{arena.ids['copy']}"}}
+    s3.put_bucket_replication(**at, ReplicationConfiguration={"Role": "kept", "Rules": [rule]})
+    s3.put_bucket_lifecycle_configuration(**at, LifecycleConfiguration={"Rules": [kept | {"Expiration": {"Days": 9}}]})
+    s3.put_bucket_cors(**at, CORSConfiguration={"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["PUT"]}]})
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+    s3.put_bucket_encryption(**at, ServerSideEncryptionConfiguration={"Rules": [rule]})
+
+
 def fill_lifecycle(s3, arena):
     """Makes a bucket with a lifecycle rule and a default storage class, and a second one with neither."""
     for bucket in (arena.bucket, arena.other):
@@ -133,4 +153,4 @@ def fill_lifecycle(s3, arena):
     assert put_default_class(arena.store, arena.bucket, "STANDARD_IA").status == 200
 
 
-FILL = {"plain": fill_plain, "tables": fill_tables, "locked": fill_locked, "policy": fill_policy, "replicated": fill_replicated, "lifecycle": fill_lifecycle}
+FILL = {"plain": fill_plain, "tables": fill_tables, "locked": fill_locked, "policy": fill_policy, "replicated": fill_replicated, "configured": fill_configured, "lifecycle": fill_lifecycle}

@@ -8,6 +8,9 @@ from botocore.exceptions import ClientError
 BUCKET_SETTINGS = (
     "bucket_policy",
     "bucket_acl",
+    "bucket_cors",
+    "bucket_encryption",
+    "bucket_request_payment",
     "bucket_lifecycle_configuration",
     "bucket_replication",
     "bucket_tagging",

@@ -51,6 +51,7 @@ CORE_SCENARIOS = {
     "test_upgrade.py::test_a_server_can_go_back_until_it_finishes_its_upgrade_by_itself",
     "test_regions.py::test_the_five_commands_of_the_manual_link_two_fresh_servers",
     "test_regions.py::test_a_version_arrives_with_everything_that_it_has",
+    "test_oss_lifecycle.py::test_rules_of_s3_survive_being_written_back_through_oss[server]",
     "test_regions.py::test_later_changes_follow_in_both_directions",
     "test_failover.py::test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_returns",
 }
