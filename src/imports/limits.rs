@@ -53,6 +53,10 @@ pub(crate) const GATEWAY_REMOVALS_PERCENT_MAX: u64 = 1;
 /// Copies that one gateway runs for waiting requests. Their bytes count against the memory for uploads.
 pub(crate) const AWAITED_FLIGHTS_MAX: usize = 256;
 
+/// Running copies above which a mirror rule starts no more. Any account can name a slow origin, so the other half is
+/// kept for migrations.
+pub(crate) const MIRROR_FLIGHTS_MAX: usize = AWAITED_FLIGHTS_MAX / 2;
+
 /// Copies that one gateway runs after it has answered from the source. Each can be terabytes long.
 pub(crate) const BACKGROUND_FLIGHTS_MAX: usize = 8;
 

@@ -99,6 +99,8 @@ actions! {
         GetBucketNotification "s3:GetBucketNotification";
         PutBucketNotification "s3:PutBucketNotification";
         ListenBucketNotification "s3:ListenBucketNotification";
+        GetBucketReferer "s3:GetBucketReferer";
+        PutBucketReferer "s3:PutBucketReferer";
         GetBucketWebsite "s3:GetBucketWebsite";
         PutBucketWebsite "s3:PutBucketWebsite";
         DeleteBucketWebsite "s3:DeleteBucketWebsite";

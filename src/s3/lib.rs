@@ -42,6 +42,7 @@ pub mod oss;
 pub mod payload;
 mod query;
 pub mod range;
+pub mod referer;
 pub mod replication;
 pub mod response;
 pub mod restore;

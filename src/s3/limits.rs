@@ -110,6 +110,14 @@ pub const RETENTION_YEARS_MAX: u32 = 100;
 pub const WEBSITE_REDIRECT_BYTES_MAX: usize = 2_048;
 /// Routing rules of one website (S3's limit).
 pub const ROUTING_RULES_MAX: usize = 50;
+/// Routing rules in OSS's document (OSS's limit).
+pub const OSS_ROUTING_RULES_MAX: usize = 20;
+/// Headers that one routing rule tests, passes, removes or sets (OSS's limit for each).
+pub const RULE_HEADERS_MAX: usize = 10;
+/// Length of all referer patterns of one bucket. With the next limit, it bounds the time of a match.
+pub const REFERER_LISTS_BYTES_MAX: usize = 20 * KIB as usize;
+/// Length of one referer pattern, and of the beginning of a `Referer` that is matched.
+pub const REFERER_BYTES_MAX: usize = 1_024;
 /// Size of the XML body of `PutBucketWebsite` (S3's limit).
 pub const WEBSITE_BODY_BYTES_MAX: usize = 128 * KIB as usize;
 /// Size of a bucket's policy (S3's limit).

@@ -18,6 +18,8 @@ pub(crate) const GAP_MIN: Duration = Duration::from_micros(100);
 
 /// Redirects that one request follows.
 pub(crate) const REDIRECTS_MAX: usize = 5;
+/// The same for a mirror rule (OSS's limit).
+pub(crate) const MIRROR_REDIRECTS_MAX: usize = 10;
 /// Web servers to which one source keeps its connections.
 pub(crate) const SERVERS_KEPT_MAX: usize = 16;
 

@@ -64,7 +64,18 @@ impl Url {
 
     /// Resolves a `Location` header. Returns `None` if it names another host or port, or gives TLS up.
     pub(crate) fn redirected(&self, location: &str) -> Option<Self> {
-        let (scheme, host) = self.server.split_once("://")?;
+        let next = self.resolved(location).filter(|next| self.shares_server_with(next))?;
+        Some(Self { login: self.login.clone(), ..next })
+    }
+
+    /// Returns whether `next` has the same server, or only adds TLS.
+    pub(crate) fn shares_server_with(&self, next: &Self) -> bool {
+        next.server == self.server || next.server.strip_prefix("https://") == self.server.split("://").nth(1)
+    }
+
+    /// Resolves a `Location` header, which may name any server.
+    pub(crate) fn resolved(&self, location: &str) -> Option<Self> {
+        let (scheme, _) = self.server.split_once("://")?;
         let absolute = match location.as_bytes() {
             [b'/', b'/', ..] => format!("{scheme}:{location}"),
             [b'/', ..] => return Some(self.with_target(location)),
@@ -72,8 +83,7 @@ impl Url {
             _ if location.split(['/', '?']).next()?.contains(':') => location.to_owned(),
             _ => return Some(self.with_target(&format!("{}/{location}", self.path().rsplit_once('/')?.0))),
         };
-        let next = Self { login: self.login.clone(), ..Self::parse(&absolute).ok()? };
-        (next.server == self.server || next.server.strip_prefix("https://") == Some(host)).then_some(next)
+        Self::parse(&absolute).ok()
     }
 }
 

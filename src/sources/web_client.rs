@@ -13,7 +13,7 @@ use cairn_remotes::limits::READ_TIMEOUTS;
 use cairn_remotes::{Extent, ObjectHead};
 use cairn_runtime::{Context, boxed};
 use futures::{StreamExt, TryStreamExt, stream};
-use http::{Method, Request, Response, StatusCode};
+use http::{HeaderMap, Method, Request, Response, StatusCode};
 use parking_lot::Mutex;
 
 use crate::error::SourceError;
@@ -35,11 +35,13 @@ pub(crate) struct WebRequest {
     pub(crate) method: Method,
     pub(crate) url: Url,
     headers: Vec<(&'static str, String)>,
+    /// Replace the other headers of the same names.
+    pub(crate) overrides: HeaderMap,
 }
 
 impl WebRequest {
     pub(crate) fn new(method: Method, url: Url) -> Self {
-        Self { method, url, headers: Vec::new() }
+        Self { method, url, headers: Vec::new(), overrides: HeaderMap::new() }
     }
 
     pub(crate) fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
@@ -61,7 +63,10 @@ impl WebRequest {
             request = request.header("authorization", format!("Basic {}", STANDARD.encode(login)));
         }
         let request = self.headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
-        request.body(RequestBody::empty()).map_err(|error| SourceError::Refused(error.to_string()))
+        let mut request =
+            request.body(RequestBody::empty()).map_err(|error| SourceError::Refused(error.to_string()))?;
+        request.headers_mut().extend(self.overrides.clone());
+        Ok(request)
     }
 }
 
@@ -96,9 +101,8 @@ impl WebClient {
     ) -> Result<Answer, SourceError> {
         for _ in 0..=REDIRECTS_MAX {
             let answer = self.send(&request).await?;
-            let is_redirect = matches!(answer.status().as_u16(), 301..=303 | 307 | 308);
-            let Some(location) = answer.headers().get("location").filter(|_| is_redirect) else { return Ok(answer) };
-            request.url = request.url.redirected(&String::from_utf8_lossy(location.as_bytes())).ok_or_else(|| {
+            let Some(location) = location_of(&answer) else { return Ok(answer) };
+            request.url = request.url.redirected(&location).ok_or_else(|| {
                 SourceError::Unavailable(format!(
                     "{} redirects to another host, which is refused",
                     request.url.server()
@@ -129,6 +133,13 @@ impl WebClient {
 }
 
 pub(crate) type RedirectCheck<'a> = dyn Fn(&Url) -> Result<(), SourceError> + Sync + 'a;
+
+/// Returns the target, if the answer is a redirect.
+pub(crate) fn location_of(answer: &Answer) -> Option<String> {
+    let is_redirect = matches!(answer.status().as_u16(), 301..=303 | 307 | 308);
+    let location = answer.headers().get("location").filter(|_| is_redirect)?;
+    Some(String::from_utf8_lossy(location.as_bytes()).into_owned())
+}
 
 /// Returns a header, or an empty text.
 pub(crate) fn header<'a>(answer: &'a Answer, name: &str) -> &'a str {

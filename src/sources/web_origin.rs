@@ -45,24 +45,28 @@ impl WebOrigin {
         if method == Method::HEAD && matches!(answer.status().as_u16(), 405 | 501) {
             answer = send(Method::GET).await?;
         }
-        match answer.status().as_u16() {
-            404 | 410 => Err(SourceError::Missing),
-            416 => Err(SourceError::Changed),
-            _ => require_success(answer, &url),
-        }
+        require_file(answer, &url)
+    }
+}
+
+pub(crate) fn require_file(answer: Answer, url: &Url) -> Result<Answer, SourceError> {
+    match answer.status().as_u16() {
+        404 | 410 => Err(SourceError::Missing),
+        416 => Err(SourceError::Changed),
+        _ => require_success(answer, url),
     }
 }
 
 /// Returns whether every server looks for `key` below the URL. Some proxies decode a path twice, Tomcat reads `..;` as
 /// `..`, and Windows drops the dots and blanks at the end of a name.
-fn names_a_file(key: &str) -> bool {
+pub(crate) fn names_a_file(key: &str) -> bool {
     let is_dots = |name: &str| name.split(';').next().unwrap_or_default().trim_matches(['.', ' ']).is_empty();
     let is_plain = |key: &str| is_plain_key(key) && !key.contains(char::is_control) && !key.split('/').any(is_dots);
     is_plain(key) && is_plain(&percent_decode_str(key).decode_utf8_lossy())
 }
 
 /// Describes a file. If the server sends no ETag, the file's time takes that place.
-fn describe(answer: &Answer) -> ObjectHead {
+pub(crate) fn describe(answer: &Answer) -> ObjectHead {
     let head = head_of(answer);
     match head.modified {
         Some(time) if head.etag.is_empty() => ObjectHead { etag: time.0.to_string(), ..head },
@@ -96,20 +100,24 @@ impl Source for WebOrigin {
         Ok(describe(&self.ask(Method::HEAD, name.key, &Extent::Whole).await?))
     }
 
-    /// Compares the ETags itself, because `If-Match` always fails for a weak one.
     #[boxed]
     async fn open(&self, entry: &Entry, extent: Extent) -> Result<Opened, SourceError> {
         let answer = self.ask(Method::GET, entry.name()?.key, &extent).await?;
         if matches!(extent, Extent::Range(_)) {
             self.ignores_ranges.store(answer.status() == StatusCode::OK, Ordering::Relaxed);
         }
-        let mut head = describe(&answer);
-        head.size = head.size.or(entry.size);
-        if !entry.etag.is_empty() && head.etag != entry.etag || entry.size.is_some() && head.size != entry.size {
-            return Err(SourceError::Changed);
-        }
-        opened(answer, head, &extent)
+        opened_as(entry, answer, &extent)
     }
+}
+
+/// Returns the bytes, if they are those of `entry`. Compares the ETags, because `If-Match` always fails for a weak one.
+pub(crate) fn opened_as(entry: &Entry, answer: Answer, extent: &Extent) -> Result<Opened, SourceError> {
+    let mut head = describe(&answer);
+    head.size = head.size.or(entry.size);
+    if !entry.etag.is_empty() && head.etag != entry.etag || entry.size.is_some() && head.size != entry.size {
+        return Err(SourceError::Changed);
+    }
+    opened(answer, head, extent)
 }
 
 #[cfg(test)]

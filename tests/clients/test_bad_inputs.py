@@ -44,7 +44,9 @@ class WatchedArena:
         """Returns the current contents of the arena's buckets, and the names of all buckets of other tests."""
         held = (self.arena.bucket, self.arena.other)
         beside = set(buckets_of(self.s3)) - self.arena_buckets
-        return {"held": [self.fingerprint(self.s3, bucket) for bucket in held], "beside": beside}
+        shown = [self.arena.oss("GET", None, query=[(kind, None)]) for kind in self.arena.oss_settings]
+        in_oss = [answer_to(request, self.arena).body for request in shown]
+        return {"held": [self.fingerprint(self.s3, bucket) for bucket in held], "beside": beside, "in OSS": in_oss}
 
     def assert_unchanged(self):
         """Fails if the contents differ from the last snapshot. Also takes a new snapshot for the next case."""

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use cairn_catalog::command::CheckedObject;
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_imports::through::{Lookup, Overlay};
-use cairn_objects::{BucketView, Objects, OpenVersion, ReadRequest};
+use cairn_objects::{BucketView, ObjectError, Objects, OpenVersion, ReadRequest};
 use cairn_policy::BucketAccess;
 use cairn_s3::configuration::Payer;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -250,8 +250,17 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         let found = retry_on_change!(self, |view| async {
             let body = body.clone();
             let Some(overlay) = self.overlay() else {
-                let request = ReadRequest { key: key.clone(), target: LookupTarget::from(version_id.clone()), body };
-                return Ok(self.objects().open(&view, request).await?);
+                let request = ReadRequest {
+                    key: key.clone(),
+                    target: LookupTarget::from(version_id.clone()),
+                    body: body.clone(),
+                };
+                return match self.objects().open(&view, request).await {
+                    Err(ObjectError::NoSuchKey) if version_id.is_none() && self.bucket.has_mirror_rules() => {
+                        self.open_mirrored(Lookup { body, ..Lookup::of_attributes(key, None) }).await
+                    }
+                    found => Ok(found?),
+                };
             };
             C::open_through(self, overlay, Lookup { body, ..Lookup::of_attributes(key, version_id.clone()) }).await
         });

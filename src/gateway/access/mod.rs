@@ -24,6 +24,7 @@ mod missing_object;
 mod operation_keys;
 mod other_buckets;
 mod other_region;
+mod referer;
 mod right;
 mod ruling;
 
@@ -36,5 +37,6 @@ pub(crate) use missing_object::name_missing_key;
 pub(crate) use operation_keys::{NO_KEYS, condition_keys_of};
 pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, require_on_new_bucket};
 pub(crate) use other_region::require_configurable;
+pub(crate) use referer::check_referer;
 pub(crate) use right::{READ, READ_TAGS, Right, ServedIn, VersionActions};
 pub(crate) use ruling::{CommonValues, is_private_replica, require_key_use};

@@ -11,7 +11,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
     actions, compartment, cors, default_class, inventory, lifecycle, logging, notification, ownership, policy,
-    replication_state, stored_only, unreadable_document,
+    replication_state, stored_only, unreadable_document, website,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -73,6 +73,7 @@ async fn response(
             Some(Box::pin(replication_state::progress(exchange, bucket, get.id.as_deref())).await?)
         }
         BucketConfiguration::Versioning => Some(get.show_versioning(bucket.versioning_xml())?),
+        BucketConfiguration::Website => website::response(bucket, get)?,
         kind => bucket.document(kind.parameter()).map(|document| Response::xml(StatusCode::OK, document.clone())),
     })
 }

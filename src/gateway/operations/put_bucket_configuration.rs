@@ -2,6 +2,7 @@
 
 use cairn_catalog::format::EVENTS_FORMAT;
 use cairn_model::buckets::{Configured, Freshness};
+use cairn_model::failover::require_format_of_copy;
 use cairn_s3::S3Error;
 use cairn_s3::configuration::{RequestPayment, abac_xml, accelerate_xml};
 use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration, PutBucketConfigurationOutput};
@@ -11,7 +12,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, ret
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
     Change, actions, compartment, cors, default_class, inventory, lifecycle, logging, notification, ownership, policy,
-    replication, stored_only,
+    replication, stored_only, website,
 };
 use crate::steps::format::require_format;
 
@@ -57,7 +58,7 @@ async fn change_of(
     put: &PutBucketConfiguration,
     document: &[u8],
 ) -> Result<Change, S3Error> {
-    if put.kind == BucketConfiguration::Website || put.kind.is_stored_only() {
+    if matches!(put.kind, BucketConfiguration::Website | BucketConfiguration::Referer) || put.kind.is_stored_only() {
         require_format(exchange, EVENTS_FORMAT, put.kind.put_operation_name().unwrap_or_default()).await?;
     }
     if put.kind == BucketConfiguration::Versioning {
@@ -86,7 +87,13 @@ async fn change_of(
         }
         BucketConfiguration::OwnershipControls => ownership::change(bucket.configuration(), document)?,
         BucketConfiguration::Policy => policy::change(exchange, bucket, put, document).await?,
+        BucketConfiguration::Referer => {
+            // A region that skipped these rules would serve the bucket without them.
+            require_format_of_copy(exchange.gateway.model(), &bucket.access().owner, EVENTS_FORMAT).await?;
+            Change::of(put.kind, Configured::check(bucket.configuration(), put.kind, document)?)
+        }
         BucketConfiguration::Replication => Box::pin(replication::change(exchange, bucket, document)).await?,
+        BucketConfiguration::Website => website::change(bucket.configuration(), put, document)?,
         kind => Change::of(kind, Configured::check(bucket.configuration(), kind, document)?),
     })
 }

@@ -3,6 +3,8 @@
 //! # Invariants
 //! Every object is read through `find_object` by an anonymous caller. So a site never shows more than S3 would.
 
+mod oss;
+
 use std::sync::Arc;
 
 use cairn_catalog::query::BodyRange;
@@ -15,7 +17,7 @@ use cairn_types::ObjectKey;
 use http::{Method, StatusCode};
 
 use super::get_object::download_start;
-use crate::access::{Access, Admitted, AuthorisedBucket, OnDownload, WhenFound, look_up};
+use crate::access::{Access, Admitted, AuthorisedBucket, OnDownload, WhenFound, check_referer, look_up};
 use crate::request::{Answer, Exchange, Notes, Reply};
 use crate::steps::bucket_configuration::unreadable_document;
 use crate::steps::download::{bytes_of, describe};
@@ -30,7 +32,10 @@ pub(crate) async fn serve_page(exchange: &Exchange, request: &PageRequest<'_>) -
         let answer = visit.answer().await;
         if !visit.is_current {
             // No shard has confirmed the cached configuration. For example, a redirect asks no shard.
-            let bucket = look_up(exchange, &name, exchange.began).await?;
+            // A slow origin can have used up the request's deadline.
+            let mut renewed = exchange.clone();
+            renewed.renew_deadline();
+            let bucket = look_up(&renewed, &name, exchange.began).await?;
             if !Arc::ptr_eq(&bucket, &visit.bucket) {
                 visit = Visit { exchange, request, bucket, is_current: true, shown_error: None };
                 continue;
@@ -57,8 +62,10 @@ struct Visit<'a> {
 impl Visit<'_> {
     async fn answer(&mut self) -> Result<Answer, S3Error> {
         let bucket = Arc::clone(&self.bucket);
+        check_referer(self.exchange, &bucket)?;
         let pages = match bucket.website().map_err(|_| unreadable_document(BucketConfiguration::Website))? {
             Some(Website::Pages(pages)) => pages,
+            Some(Website::Oss(site)) => return Box::pin(self.answer_as_oss(site)).await,
             Some(Website::RedirectAll(redirect)) => return Ok(self.follow(redirect)),
             None => {
                 let error = S3Error::new(S3ErrorCode::NoSuchWebsiteConfiguration);
@@ -75,10 +82,15 @@ impl Visit<'_> {
     }
 
     async fn page(&mut self, pages: &Pages) -> Result<Answer, S3Error> {
-        let read = self.request.read_of(match self.request.file() {
+        let key = match self.request.file() {
             Some(key) => key.clone(),
             None => pages.index_of(self.request.path())?,
-        });
+        };
+        self.object(key).await
+    }
+
+    async fn object(&mut self, key: ObjectKey) -> Result<Answer, S3Error> {
+        let read = self.request.read_of(key);
         let (mut bucket, found) = self.find(&read, self.first_bytes(&read)).await?;
         if let Some(location) = &found.version().meta.headers.website_redirect {
             check_customer_key(found.version().meta.encryption.as_ref(), None)?;

@@ -18,6 +18,7 @@ use super::form::serve_form;
 use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
 use super::large_answer::reserve;
 use super::report::KnownCaller;
+use super::visit::SiteHost;
 use crate::access::{Access, condition_keys_of};
 use crate::operations::{Serve, serve_preflight, serve_sts};
 use crate::request::{Answer, DocumentCheck, DocumentPlan, Reply, Sender, delete_answer_bytes, read_document};
@@ -51,6 +52,9 @@ pub(super) fn dispatch(
             expected_owner: request.expected_bucket_owner,
             is_paying: request.is_requester_paying,
         };
+        if let Some(host) = SiteHost::of(arrival) {
+            return Box::pin(host.serve(request.operation, &incoming, body)).await;
+        }
         // The frequent operations run without an allocation. All others are boxed. Otherwise every request's `Future`
         // would be as large as that of the largest operation.
         match request.operation {
@@ -76,7 +80,7 @@ async fn refuse_unparsed(arrival: Arrival<'_>, error: S3Error, body: &mut Reques
     Err(error)
 }
 
-fn run_boxed<'a>(
+pub(super) fn run_boxed<'a>(
     operation: Operation,
     incoming: &'a IncomingRequest<'_>,
     body: &'a mut RequestBody,

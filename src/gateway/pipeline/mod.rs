@@ -35,6 +35,7 @@ mod minio;
 mod report;
 mod serve;
 mod traffic_limit;
+mod visit;
 mod website;
 
 pub(crate) use console::{ConsoleConnection, answer_console};

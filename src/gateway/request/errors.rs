@@ -92,6 +92,16 @@ impl From<ThroughError> for CallFailure {
             ThroughError::Unavailable(_) | ThroughError::Changed => {
                 (S3ErrorCode::ServiceUnavailable, "The source of this bucket cannot be read now. Try again.")
             }
+            ThroughError::MirrorFailed(_) => (
+                S3ErrorCode::MirrorFailed,
+                "The origin of the mirror rule fails, or the setting outbound-allow forbids it.",
+            ),
+            ThroughError::MirrorRedirects(location) => {
+                return Self::Final(match location.parse() {
+                    Ok(location) => S3Error::new(S3ErrorCode::Found).header(http::header::LOCATION, location),
+                    Err(_) => S3ErrorCode::MirrorFailed.into(),
+                });
+            }
             ThroughError::Arriving => {
                 (S3ErrorCode::SlowDown, "The object is still being copied from the source of this bucket. Try again.")
             }

@@ -16,8 +16,10 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::locate::Uncopied;
-use super::{Overlay, ThroughError, Urgency};
-use crate::limits::{AWAITED_FLIGHTS_MAX, BACKGROUND_FLIGHTS_MAX, FAILED_FLIGHT_PAUSE, FAILED_FLIGHTS_MAX};
+use super::{Copies, Overlay, ThroughError, Urgency};
+use crate::limits::{
+    AWAITED_FLIGHTS_MAX, BACKGROUND_FLIGHTS_MAX, FAILED_FLIGHT_PAUSE, FAILED_FLIGHTS_MAX, MIRROR_FLIGHTS_MAX,
+};
 use crate::{Importer, Wanted, is_copy_of};
 
 /// The versions that a flight copies.
@@ -46,6 +48,7 @@ struct Name {
     bucket: BucketId,
     config_version: ConfigVersion,
     key: ObjectKey,
+    is_mirrored: bool,
     /// The id, ETag and time of a single version.
     version: Option<(String, String, Option<UnixMillis>)>,
 }
@@ -72,6 +75,9 @@ impl Board {
 
     fn admits(&self, name: &Name, urgency: Urgency, now: Instant) -> bool {
         match urgency {
+            Urgency::Awaited if name.is_mirrored => self.awaited.len() < MIRROR_FLIGHTS_MAX,
+            // The reader has already tried to start this copy.
+            Urgency::Background if name.is_mirrored => false,
             Urgency::Awaited => self.awaited.len() < AWAITED_FLIGHTS_MAX,
             Urgency::Background => {
                 self.background.len() < BACKGROUND_FLIGHTS_MAX
@@ -150,11 +156,15 @@ impl Overlay {
     }
 
     fn join(&self, cargo: Cargo, urgency: Urgency) -> Option<Flight> {
+        if self.mirror.as_ref().is_some_and(|mirror| mirror.copies == Copies::Forbidden) {
+            return None;
+        }
         let entry = if let Cargo::Version(uncopied) = &cargo { Some(uncopied.entry()) } else { None };
         let name = Name {
             bucket: self.bucket.id,
             config_version: self.bucket.config_version,
             key: cargo.key().clone(),
+            is_mirrored: self.mirror.is_some(),
             version: entry.map(|entry| (entry.id().to_owned(), entry.etag.clone(), entry.modified)),
         };
         let overlay = self.clone();
@@ -173,7 +183,7 @@ impl Overlay {
             }
             Cargo::FromOrigin(key) => {
                 if self.stored(key, LookupTarget::Latest, &BodyRange::Nothing).await?.is_none() {
-                    importer.copy_unlisted(key).await?;
+                    importer.copy_unlisted(key).await.map_err(|error| self.origin_failure(error))?;
                 }
             }
         }

@@ -13,6 +13,7 @@ mod flights;
 mod listing;
 mod locate;
 mod merge;
+mod mirror;
 mod origin;
 mod parts;
 mod read;
@@ -28,13 +29,15 @@ use cairn_model::Model;
 use cairn_model::buckets::{Bucket, Migration, Phase};
 use cairn_objects::{ObjectError, Objects, OpenVersion, ReadRequest};
 use cairn_runtime::{Clock, Instant};
-use cairn_sources::{OpenSource, Rates, Source, SourceAddress, SourceError};
+use cairn_sources::{Mirrors, OpenSource, Rates, Source, SourceAddress, SourceError};
 use cairn_types::{BucketId, ObjectKey};
 use parking_lot::Mutex;
 
 pub use self::change::IfMissing;
 use self::flights::Flights;
 pub use self::locate::Attributes;
+pub use self::mirror::Copies;
+use self::mirror::Mirroring;
 pub use self::read::{Lookup, Purpose};
 use self::removals::Removals;
 use crate::limits::{FAILURE_LOG_PAUSE, LOOKS_MAX, OPEN_SOURCES_MAX};
@@ -59,6 +62,11 @@ pub enum ThroughError {
     /// The request needs the removal of a copy, and the source may have been emptied by mistake.
     #[error("a copy has lost its original, and its removal waits for a pass or for the operator")]
     RemovalHeld,
+    #[error("{0}")]
+    MirrorFailed(String),
+    /// The mirror rule leaves it to the client to follow the origin to this location.
+    #[error("the origin redirects")]
+    MirrorRedirects(String),
 }
 
 impl From<ImportError> for ThroughError {
@@ -95,6 +103,7 @@ pub struct ReadThrough {
     links: Mutex<BTreeMap<BucketId, Arc<Link>>>,
     flights: Flights,
     coverage: Coverage,
+    mirrors: Mirrors,
 }
 
 /// The way to the source of one bucket.
@@ -116,12 +125,15 @@ pub struct Overlay {
     migration: Arc<Migration>,
     link: Arc<Link>,
     asker: Asker,
+    /// Takes the place of the link's source.
+    mirror: Option<Mirroring>,
 }
 
 impl ReadThrough {
     pub fn new(model: Model) -> Arc<Self> {
         let flights = Flights::new(model.context().clone());
-        Arc::new(Self { model, links: Mutex::default(), flights, coverage: Coverage::default() })
+        let mirrors = Mirrors::new(model.sources());
+        Arc::new(Self { model, mirrors, links: Mutex::default(), flights, coverage: Coverage::default() })
     }
 
     /// Returns `None` if the request sees only the bucket's own objects.
@@ -137,7 +149,14 @@ impl ReadThrough {
             _ => return None,
         };
         let link = self.link(bucket.id, &migration);
-        Some(Box::new(Overlay { shared: Arc::clone(self), bucket: Arc::clone(bucket), migration, link, asker }))
+        Some(Box::new(Overlay {
+            shared: Arc::clone(self),
+            bucket: Arc::clone(bucket),
+            migration,
+            link,
+            asker,
+            mirror: None,
+        }))
     }
 
     fn link(&self, bucket: BucketId, migration: &Migration) -> Arc<Link> {
@@ -194,7 +213,10 @@ impl Overlay {
         if self.asker == Asker::Cairn {
             return Err(SourceError::Unavailable("the request of another Cairn is not passed on".to_owned()));
         }
-        let source = self.link.source.clone()?;
+        let source = match &self.mirror {
+            Some(mirror) => mirror.origin.source.clone(),
+            None => self.link.source.clone()?,
+        };
         if urgency == Urgency::Awaited {
             return Ok(source.for_clients());
         }
@@ -263,7 +285,7 @@ impl Overlay {
 
     /// Tells the operator the cause, which the answer to the client leaves out because it can name the source.
     fn log_failure(&self, error: &ThroughError) {
-        if matches!(error, ThroughError::Object(_) | ThroughError::Arriving) {
+        if matches!(error, ThroughError::Object(_) | ThroughError::Arriving | ThroughError::MirrorRedirects(_)) {
             return;
         }
         let (now, mut logged) = (self.clock().now(), self.link.logged.lock());

@@ -21,7 +21,7 @@ impl Overlay {
         let name = ObjectName { key: lookup.key.as_str(), version_id: None };
         let head = match self.source(Urgency::Awaited)?.head(name).await {
             Err(SourceError::Missing) => return Err(lookup.missing()),
-            head => head?,
+            head => head.map_err(|error| self.origin_failure(error.into()))?,
         };
         let cargo = Cargo::FromOrigin(lookup.key.clone());
         if lookup.needs_checked_bytes() {
@@ -29,7 +29,7 @@ impl Overlay {
         }
         // An answer needs a length and an ETag. If the origin leaves one out, only the copy has it.
         let needs_copy = head.size.is_none() || head.etag.is_empty();
-        if needs_copy || lookup.copies_first(head.size) {
+        if needs_copy || self.mirror.is_none() && lookup.copies_first(head.size) {
             let fetched = self.fetch(cargo.clone(), if needs_copy { CHANGE_WAIT_MAX } else { READER_WAIT_MAX }).await;
             match self.stored(&lookup.key, LookupTarget::Latest, &lookup.body).await? {
                 Some(found) => return Ok(found),

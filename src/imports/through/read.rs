@@ -81,7 +81,11 @@ impl Overlay {
     /// Works like `Objects::open`. If only the source has the version, a read of its bytes also starts its copy.
     #[boxed]
     pub async fn open(&self, lookup: &Lookup) -> Result<Box<OpenVersion>, ThroughError> {
-        let attempt = || if self.is_origin() { self.open_with_origin(lookup) } else { self.open_with_source(lookup) };
+        let attempt = || match self.mirror {
+            Some(_) => self.open_with_mirror(lookup),
+            None if self.is_origin() => self.open_with_origin(lookup),
+            None => self.open_with_source(lookup),
+        };
         match self.until_steady(attempt).await {
             Err(ThroughError::Unavailable(_)) if Bug::OutageReadsAsMissing.is_planted() => Err(lookup.missing()),
             opened => opened,

@@ -219,7 +219,9 @@ fn obstacle_in(model: &Model, bucket: &Bucket, new: &Migration) -> Option<String
              {}` first",
             new.source
         )),
-        _ if bucket.origin().is_some() => Some(format!("run `cairn admin origin unset {name}` first")),
+        _ if bucket.origin().is_some() || bucket.has_mirror_rules() => {
+            Some(format!("run `cairn admin origin unset {name}` first"))
+        }
         _ if partners
             .any(|partner| partner.handover.is_some() || partner.is_exclusive && partner.writer.region != here) =>
         {

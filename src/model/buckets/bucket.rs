@@ -17,7 +17,8 @@ use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
 use cairn_s3::logging::{self, LoggingConfiguration};
 use cairn_s3::notification::{self, DatedRule, EventFilter, NotificationRules};
 use cairn_s3::operation::BucketConfiguration;
-use cairn_s3::website::Website;
+use cairn_s3::referer::RefererRules;
+use cairn_s3::website::{OssWebsite, Website};
 use cairn_types::record::Record;
 use cairn_types::{BucketId, ConfigVersion, UnixMillis, VersionId};
 
@@ -61,6 +62,8 @@ pub struct Bucket {
     cors: OnceLock<Option<CorsConfiguration>>,
     /// The website, parsed on first use.
     website: OnceLock<Result<Option<Website>, Unreadable>>,
+    /// The referer rules, parsed on first use.
+    referer_rules: OnceLock<Result<Option<RefererRules>, Unreadable>>,
     /// The present notification rules, decoded on first use.
     notification_rules: OnceLock<Vec<(EventFilter, DatedRule)>>,
     /// The replication rules by destination, decoded on first use.
@@ -102,6 +105,7 @@ impl Bucket {
             is_closing: row.state == BucketState::Deleting,
             cors: OnceLock::new(),
             website: OnceLock::new(),
+            referer_rules: OnceLock::new(),
             notification_rules: OnceLock::new(),
             routes: OnceLock::new(),
             lifecycle: OnceLock::new(),
@@ -151,6 +155,23 @@ impl Bucket {
             parsed.transpose().map_err(|error| Unreadable::new("website configuration", &error.message))
         };
         self.website.get_or_init(read).as_ref().map(Option::as_ref)
+    }
+
+    /// Returns the website, if it was configured with OSS's document.
+    pub fn oss_website(&self) -> Option<&OssWebsite> {
+        if let Ok(Some(Website::Oss(site))) = self.website() { Some(site) } else { None }
+    }
+
+    pub fn has_mirror_rules(&self) -> bool {
+        self.oss_website().is_some_and(|site| site.mirrors().next().is_some())
+    }
+
+    pub fn referer_rules(&self) -> Result<Option<&RefererRules>, &Unreadable> {
+        let read = || {
+            let parsed = self.document(BucketConfiguration::Referer.parameter()).map(|xml| RefererRules::parse(xml));
+            parsed.transpose().map_err(|error| Unreadable::new("referer configuration", &error.message))
+        };
+        self.referer_rules.get_or_init(read).as_ref().map(Option::as_ref)
     }
 
     /// Returns the CORS rules, if there are any.

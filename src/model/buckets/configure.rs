@@ -11,9 +11,11 @@ use cairn_s3::lifecycle::{LifecycleConfiguration, MinimumSize};
 use cairn_s3::limits::LIFECYCLE_BODY_BYTES_MAX;
 use cairn_s3::lock::ObjectLockConfiguration;
 use cairn_s3::operation::{BucketConfiguration, document_too_large};
+use cairn_s3::referer::RefererRules;
 use cairn_s3::tagging::{TagHolder, TagSet};
 use cairn_s3::website::Website;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_sources::SourceAddress;
 
 use super::Bucket;
 
@@ -41,6 +43,7 @@ impl Configured {
             BucketConfiguration::PublicAccessBlock => public_access_block_xml(parse_public_access_block(document)?),
             BucketConfiguration::Tagging => TagSet::parse_document(TagHolder::Bucket, document)?.to_xml(),
             BucketConfiguration::Website => Website::checked_xml(document)?,
+            BucketConfiguration::Referer => RefererRules::checked_xml(document)?,
             BucketConfiguration::ObjectLock => return Self::object_lock(bucket, document),
             BucketConfiguration::Versioning => return Self::versioning(bucket, document),
             _ => return Err(S3Error::not_implemented_operation()),
@@ -58,6 +61,21 @@ impl Configured {
         // Escaping can make the stored text longer than the client's.
         if stored.len() > LIFECYCLE_BODY_BYTES_MAX {
             return Err(document_too_large(LIFECYCLE_BODY_BYTES_MAX));
+        }
+        Ok(Self::document(stored))
+    }
+
+    /// Checks the mirror rules of a website. They are the bucket's origin, and a bucket has one source at a time.
+    pub fn website(bucket: &Bucket, stored: String) -> Result<Self, S3Error> {
+        let Website::Oss(site) = Website::parse(stored.as_bytes())? else { return Ok(Self::document(stored)) };
+        for mirror in site.mirrors() {
+            SourceAddress::web(&mirror.url).map_err(|reason| {
+                S3Error::with_message(S3ErrorCode::InvalidArgument, format!("A MirrorURL is not valid: {reason}."))
+            })?;
+            if bucket.upstream.is_some() {
+                let message = "The bucket has a migration or an origin. Ask the operator to end it before you mirror.";
+                return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
+            }
         }
         Ok(Self::document(stored))
     }

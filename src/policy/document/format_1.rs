@@ -57,7 +57,15 @@ fn ldap_user(statement: &Json) -> Option<&str> {
 fn new_bucket_action(statement: &Json) -> Option<&str> {
     statement.items_of("Principal").iter().chain(statement.items_of("NotPrincipal")).next()?;
     let actions = statement.items_of("Action").iter().chain(statement.items_of("NotAction"));
-    let is_new = |action| matches!(action, Action::UpdateObjectEncryption | Action::ListenBucketNotification);
+    let is_new = |action| {
+        matches!(
+            action,
+            Action::UpdateObjectEncryption
+                | Action::ListenBucketNotification
+                | Action::GetBucketReferer
+                | Action::PutBucketReferer
+        )
+    };
     actions.filter_map(Json::as_text).find(|text| actions_matching(text).iter().all(is_new))
 }
 

@@ -36,7 +36,8 @@ const CARRIED: [BucketConfiguration; 8] = [
 
 /// More documents that are copied, once the receiving region has reached [`EVENTS_FORMAT`]. Until then they count as a
 /// difference between the regions, and the rest of the account is still copied.
-const CARRIED_LATER: [BucketConfiguration; 6] = [
+const CARRIED_LATER: [BucketConfiguration; 7] = [
+    BucketConfiguration::Referer,
     BucketConfiguration::Website,
     BucketConfiguration::Abac,
     BucketConfiguration::Accelerate,

@@ -19,7 +19,7 @@ impl Dialect {
         })
     }
 
-    fn of_signature(head: &RequestHead<'_>) -> Option<Self> {
+    pub(crate) fn of_signature(head: &RequestHead<'_>) -> Option<Self> {
         if let Some(value) = head.headers.get(AUTHORIZATION) {
             return Some(if value.as_bytes().starts_with(b"OSS") { Self::Oss } else { Self::S3 });
         }

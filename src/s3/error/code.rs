@@ -172,6 +172,7 @@ error_codes! {
     FieldItemTooLong 400 "A field of the form is too long.";
     FileAlreadyExists 409 "The object exists, and the request forbids overwriting it.";
     FileImmutable 409 "The object is locked.";
+    Found 302 "The origin of the mirror rule redirects to another location.";
     InvalidObjectName 400 "A new key must have 1 to 1,023 bytes, and must not begin with a slash or a backslash.";
     InvalidSecurityToken 403 "The security token is not valid.";
     InvalidTargetBucket 400 "The destination bucket is not valid.";
@@ -272,7 +273,7 @@ mod tests {
     fn every_code_has_an_error_status_and_a_message() {
         for code in S3ErrorCode::ALL {
             let status = code.status().as_u16();
-            assert!(matches!(status, 203 | 304 | 400..=503), "{code:?}");
+            assert!(matches!(status, 203 | 302 | 304 | 400..=503), "{code:?}");
             assert!(!code.message().is_empty(), "{code:?}");
             // Rust names cannot contain dots, so the `KMS.` prefix is written as `Kms`.
             assert_eq!(format!("{code:?}"), code.as_str().replace("KMS.KMS", "KMS.").replace("KMS.", "Kms"));

@@ -75,6 +75,7 @@ impl GetBucketConfiguration {
             }
             WhenUnset::Error(code) => S3Error::new(code).element("BucketName", self.bucket.as_str()),
             WhenUnset::EmptyDocument(root) => return UnsetAnswer::Document(XmlWriter::new(root).finish()),
+            WhenUnset::Document(xml) => return UnsetAnswer::Document(xml.to_owned()),
             WhenUnset::BucketOwnerPays => {
                 let mut xml = XmlWriter::new("RequestPaymentConfiguration");
                 xml.text("Payer", "BucketOwner");

@@ -4,6 +4,7 @@ use cairn_types::{KEY_BYTES_MAX, ObjectKey};
 use http::StatusCode;
 use http::uri::Scheme;
 
+use super::oss::{self, OssWebsite};
 use super::redirect::{NewKey, Redirect};
 use crate::address::parse_key;
 use crate::error::{S3Error, S3ErrorCode};
@@ -24,7 +25,7 @@ const REDIRECT: Shape = Shape::parent(
         Shape::text("ReplaceKeyWith"),
     ],
 );
-const ROOT: Shape = Shape::parent(
+pub(super) const ROOT: Shape = Shape::parent(
     "WebsiteConfiguration",
     &[
         Shape::parent("RedirectAllRequestsTo", &[HOST.required(), PROTOCOL]),
@@ -38,6 +39,7 @@ const ROOT: Shape = Shape::parent(
 pub enum Website {
     RedirectAll(Redirect),
     Pages(Pages),
+    Oss(OssWebsite),
 }
 
 /// A site that serves the objects of its bucket.
@@ -56,10 +58,15 @@ struct RoutingRule {
 }
 
 impl Website {
+    /// Reads a stored document.
+    ///
     /// # Errors
     ///
     /// `MalformedXML`, `MissingRequestBodyError`, `InvalidArgument`, `InvalidRequest`.
     pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
+        if oss::is_stored(body) {
+            return OssWebsite::from_stored(body).map(Self::Oss);
+        }
         let root = ROOT.parse(body)?;
         match root.child("RedirectAllRequestsTo") {
             None => Pages::read(&root).map(Self::Pages),
@@ -118,13 +125,10 @@ fn read_rule(rule: &Element) -> Result<RoutingRule, S3Error> {
     }
     let redirect = rule.child("Redirect").filter(|redirect| !redirect.children.is_empty());
     let prefix = rule.text_at(&["Condition", "KeyPrefixEquals"]).unwrap_or_default();
-    let error = rule.text_at(&["Condition", "HttpErrorCodeReturnedEquals"]).map(|text| {
-        let status = defined_status(text).filter(|status| status.is_client_error() || status.is_server_error());
-        status.ok_or_else(|| invalid("HttpErrorCodeReturnedEquals must be a 4XX or 5XX status that HTTP defines."))
-    });
+    let error = rule.text_at(&["Condition", "HttpErrorCodeReturnedEquals"]).map(read_error_status);
     Ok(RoutingRule {
         prefix: prefix.to_owned(),
-        error: error.transpose()?,
+        error: error.transpose().map_err(invalid)?,
         redirect: read_redirect(redirect.ok_or_else(|| missing("Redirect"))?, prefix)?,
     })
 }
@@ -135,16 +139,8 @@ fn read_redirect(redirect: &Element, prefix: &str) -> Result<Redirect, S3Error> 
         return Err(invalid(format!("Each element of a redirect may have at most {KEY_BYTES_MAX} bytes.")));
     }
     let text = |name| redirect.text_at(&[name]);
-    let scheme = match text("Protocol").map(str::trim) {
-        None => None,
-        Some("http") => Some(Scheme::HTTP),
-        Some("https") => Some(Scheme::HTTPS),
-        Some(_) => return Err(invalid("The Protocol must be http or https.")),
-    };
-    let host = text("HostName").map(str::trim);
-    if host.is_some_and(|host| !is_redirect_host(host)) {
-        return Err(invalid("The HostName must be a host without a protocol, such as example.org."));
-    }
+    let scheme = text("Protocol").map(read_scheme).transpose().map_err(invalid)?;
+    let host = text("HostName").map(read_host).transpose().map_err(invalid)?;
     let status = defined_status(text("HttpRedirectCode").unwrap_or("301"))
         .filter(|status| status.is_redirection() && *status != StatusCode::MULTIPLE_CHOICES)
         .ok_or_else(|| invalid("HttpRedirectCode must be a 3XX status that HTTP defines, other than 300."))?;
@@ -154,7 +150,25 @@ fn read_redirect(redirect: &Element, prefix: &str) -> Result<Redirect, S3Error> 
         (None, Some(key)) => NewKey::Whole(key.to_owned()),
         (Some(_), Some(_)) => return Err(invalid("Give either ReplaceKeyPrefixWith or ReplaceKeyWith, not both.")),
     };
-    Ok(Redirect { status, scheme, host: host.map(str::to_owned), key })
+    Ok(Redirect { status, scheme, host, key, keeps_query: true })
+}
+
+pub(super) fn read_error_status(text: &str) -> Result<StatusCode, &'static str> {
+    let status = defined_status(text).filter(|status| status.is_client_error() || status.is_server_error());
+    status.ok_or("HttpErrorCodeReturnedEquals must be a 4XX or 5XX status that HTTP defines.")
+}
+
+pub(super) fn read_scheme(text: &str) -> Result<Scheme, &'static str> {
+    match text.trim() {
+        "http" => Ok(Scheme::HTTP),
+        "https" => Ok(Scheme::HTTPS),
+        _ => Err("The Protocol must be http or https."),
+    }
+}
+
+pub(super) fn read_host(text: &str) -> Result<String, &'static str> {
+    let host = Some(text.trim()).filter(|host| is_redirect_host(host));
+    host.map(str::to_owned).ok_or("The HostName must be a host without a protocol, such as example.org.")
 }
 
 /// Accepts a port and a path after the host.

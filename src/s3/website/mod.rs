@@ -10,11 +10,13 @@
 
 mod configuration;
 mod error_page;
+mod oss;
 mod redirect;
 mod request;
 
 pub use configuration::{Pages, Website};
 pub use error_page::{error_page, mark_as_error};
+pub use oss::{Mirror, MirrorRequest, OssWebsite, Rewrite, Routing, WithoutSlash};
 pub use redirect::{Redirect, redirect_to};
 pub use request::{PageRequest, WebsiteRequest};
 

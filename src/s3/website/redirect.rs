@@ -18,6 +18,7 @@ pub struct Redirect {
     pub(super) scheme: Option<Scheme>,
     pub(super) host: Option<String>,
     pub(super) key: NewKey,
+    pub(super) keeps_query: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -25,6 +26,19 @@ pub(super) enum NewKey {
     Same,
     Prefix { old: String, new: String },
     Whole(String),
+    Around { before: String, after: String },
+}
+
+impl NewKey {
+    /// Returns the new key in three pieces. Only the middle one is the visitor's text.
+    pub(super) fn pieces<'a>(&'a self, key: &'a str) -> [&'a str; 3] {
+        match self {
+            Self::Same => ["", key, ""],
+            Self::Prefix { old, new } => [new, key.strip_prefix(old).unwrap_or_default(), ""],
+            Self::Whole(new) => [new, "", ""],
+            Self::Around { before, after } => [before, key, after],
+        }
+    }
 }
 
 impl Redirect {
@@ -34,12 +48,13 @@ impl Redirect {
         // One port does not speak both protocols.
         let same_host = if scheme == used_scheme { request.host } else { without_port(request.host) };
         let host = self.host.as_deref().unwrap_or(same_host);
-        let (new, kept) = match &self.key {
-            NewKey::Same => ("", request.path()),
-            NewKey::Prefix { old, new } => (new.as_str(), request.path().strip_prefix(old).unwrap_or_default()),
-            NewKey::Whole(key) => (key.as_str(), ""),
-        };
-        request.redirect(self.status, format!("{scheme}://{host}/{new}{}", encode_key(kept)))
+        let [before, kept, after] = self.key.pieces(request.path());
+        let location = format!("{scheme}://{host}/{before}{}{after}", encode_key(kept));
+        if self.keeps_query {
+            request.redirect(self.status, location)
+        } else {
+            redirect_to(self.status, location.as_bytes())
+        }
     }
 }
 

@@ -1,10 +1,10 @@
-//! A request to the website port.
+//! A request for a page of a website.
 
 use cairn_types::{BucketName, ObjectKey};
 use http::Method;
 use http::header::ORIGIN;
 
-use crate::address::{Resource, request_host};
+use crate::address::{Addressing, Resource, request_host};
 use crate::condition::ReadConditions;
 use crate::cors::Preflight;
 use crate::dialect::Dialect;
@@ -12,10 +12,15 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::header::RequestHeaders;
 use crate::operation::{
-    ChecksumMode, IfRange, ObjectRead, PreflightRequest, RequestParameters, RequestedBytes, ResponseOverrides,
+    ChecksumMode, IfRange, ObjectRead, Operation, PreflightRequest, RequestParameters, RequestedBytes,
+    ResponseOverrides,
 };
 use crate::oss::object_headers::ReadStyle;
 use crate::query::Query;
+
+/// On the S3 port, a request with one of these parameters is a call of the API.
+const OBJECT_PARAMETERS: &[&str] = &["objectMeta", "partNumber", "versionId"];
+const LISTING_PARAMETERS: &[&str] = &["delimiter", "encoding-type", "marker", "max-keys", "prefix"];
 
 pub enum WebsiteRequest<'a> {
     Page(PageRequest<'a>),
@@ -32,12 +37,15 @@ pub struct PageRequest<'a> {
     conditions: ReadConditions,
     selection: RequestedBytes,
     if_range: Option<IfRange>,
+    /// On the S3 port, the parsed read with all its options.
+    parsed: Option<Box<ObjectRead>>,
+    dialect: Dialect,
 }
 
 impl<'a> WebsiteRequest<'a> {
     /// Parses a request whose bucket is in `head.known_host`. Signatures and `x-amz-` headers are ignored.
     pub fn parse(head: &RequestHead<'a>) -> Result<Self, S3Error> {
-        let host = request_host(head)?;
+        request_host(head)?;
         let is_preflight = *head.method == Method::OPTIONS && head.headers.contains_key(ORIGIN);
         if !is_preflight && !matches!(*head.method, Method::GET | Method::HEAD) {
             return Err(S3Error::method_not_allowed(head.method.as_str(), "OBJECT", "GET, HEAD"));
@@ -52,23 +60,57 @@ impl<'a> WebsiteRequest<'a> {
         if is_preflight {
             return Ok(Self::Preflight(PreflightRequest { bucket, asked: Preflight::of_headers(&headers)? }));
         }
-        let range = RequestParameters { query: &query, headers: &headers }.range();
-        Ok(Self::Page(PageRequest {
-            bucket,
-            key,
-            host,
-            query: head.query,
-            conditions: ReadConditions::of_read(&headers)?,
-            selection: range.map_or(RequestedBytes::Whole, RequestedBytes::Range),
-            if_range: headers.nonempty("if-range")?.and_then(IfRange::parse),
-        }))
+        PageRequest::new(head, &headers, bucket, key).map(Self::Page)
     }
 }
 
-impl PageRequest<'_> {
+impl<'a> PageRequest<'a> {
+    /// Returns a request to the S3 port as a visit, if it is a plain anonymous read whose host names the bucket.
+    pub fn of_operation(head: &RequestHead<'a>, addressing: &Addressing, operation: &Operation) -> Option<Self> {
+        let parsed = match operation {
+            _ if Dialect::of_signature(head).is_some() || operation.has_customer_key() => return None,
+            Operation::GetObject(get) => Some(Box::new(get.read.clone())),
+            Operation::HeadObject(head) => Some(Box::new(head.read.clone())),
+            Operation::ListObjects(_) | Operation::HeadBucket(_) => None,
+            _ => return None,
+        };
+        let (bucket, query) = (addressing.host_bucket(head).ok()??, Query::of(head).ok()?);
+        let selecting = if parsed.is_some() { OBJECT_PARAMETERS } else { LISTING_PARAMETERS };
+        if selecting.iter().any(|name| query.has(name)) {
+            return None;
+        }
+        let headers = RequestHeaders::of(head, &query).ok()?;
+        Some(Self { parsed, ..Self::new(head, &headers, bucket, operation.key().cloned()).ok()? })
+    }
+
+    fn new(
+        head: &RequestHead<'a>,
+        headers: &RequestHeaders<'_>,
+        bucket: BucketName,
+        key: Option<ObjectKey>,
+    ) -> Result<Self, S3Error> {
+        let range = RequestParameters { query: &Query::default(), headers }.range();
+        Ok(Self {
+            bucket,
+            key,
+            host: request_host(head)?,
+            query: head.query,
+            conditions: ReadConditions::of_read(headers)?,
+            selection: range.map_or(RequestedBytes::Whole, RequestedBytes::Range),
+            if_range: headers.nonempty("if-range")?.and_then(IfRange::parse),
+            parsed: None,
+            dialect: head.dialect,
+        })
+    }
+
     /// Returns the decoded path without its first slash.
     pub fn path(&self) -> &str {
         self.key.as_ref().map_or("", ObjectKey::as_str)
+    }
+
+    /// Returns `None` for the path `/`.
+    pub fn key(&self) -> Option<&ObjectKey> {
+        self.key.as_ref()
     }
 
     /// Returns the requested key, or `None` if the path ends with a slash and so names a folder.
@@ -78,6 +120,9 @@ impl PageRequest<'_> {
 
     /// Returns a read of `key` with the request's conditions and range.
     pub fn read_of(&self, key: ObjectKey) -> ObjectRead {
+        if let Some(parsed) = &self.parsed {
+            return ObjectRead { key, ..ObjectRead::clone(parsed) };
+        }
         ObjectRead {
             conditions: self.conditions.clone(),
             selection: self.selection,
@@ -99,7 +144,7 @@ impl PageRequest<'_> {
             checksum_mode: ChecksumMode::Off,
             customer_key: None,
             style: ReadStyle::default(),
-            dialect: Dialect::S3,
+            dialect: self.dialect,
         }
     }
 }

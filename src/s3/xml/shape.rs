@@ -1,7 +1,7 @@
 //! Reads a document whose elements are described by a table, and writes it back in the usual spelling.
 
 use super::{Document, XmlWriter, missing, unexpected};
-use crate::error::S3Error;
+use crate::error::{S3Error, S3ErrorCode};
 
 /// An element that a document may have.
 #[derive(Clone, Copy)]
@@ -15,6 +15,8 @@ pub(crate) struct Shape {
 #[derive(Clone, Copy)]
 enum Content {
     Text,
+    Boolean,
+    BuiltOnlyAs(&'static str),
     OneOf(&'static [&'static str]),
     Children(&'static [Shape]),
 }
@@ -34,6 +36,15 @@ impl Shape {
 
     pub(crate) const fn one_of(name: &'static str, words: &'static [&'static str]) -> Self {
         Self { content: Content::OneOf(words), ..Self::text(name) }
+    }
+
+    pub(crate) const fn boolean(name: &'static str) -> Self {
+        Self { content: Content::Boolean, ..Self::text(name) }
+    }
+
+    /// Describes an option whose content must be `text`. Any other content gets `NotImplemented`.
+    pub(crate) const fn built_only_as(name: &'static str, text: &'static str) -> Self {
+        Self { content: Content::BuiltOnlyAs(text), ..Self::text(name) }
     }
 
     pub(crate) const fn parent(name: &'static str, children: &'static [Shape]) -> Self {
@@ -63,6 +74,14 @@ impl Shape {
         let mut element = Element { name: self.name, text: String::new(), children: Vec::new() };
         match self.content {
             Content::Text => element.text = document.text()?,
+            Content::Boolean => element.text = document.boolean()?.to_string(),
+            Content::BuiltOnlyAs(built) => {
+                if !document.text().is_ok_and(|text| text.trim().eq_ignore_ascii_case(built)) {
+                    let message = format!("This use of the element <{}> is not implemented. Leave it out.", self.name);
+                    return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
+                }
+                element.text = built.to_owned();
+            }
             Content::OneOf(words) => {
                 element.text = document.value(|text| words.contains(&text).then(|| text.to_owned()))?
             }
@@ -95,6 +114,23 @@ impl Element {
     /// Returns the text of a descendant. `path` names a child, a child of that child, and so on.
     pub(crate) fn text_at(&self, path: &[&'static str]) -> Option<&str> {
         path.iter().try_fold(self, |element, name| element.child(name)).map(|element| element.text.as_str())
+    }
+
+    /// Returns the text of a child, unless it is empty.
+    pub(crate) fn nonempty(&self, name: &'static str) -> Option<&str> {
+        self.text_at(&[name]).filter(|text| !text.is_empty())
+    }
+
+    /// Returns the value of a child whose shape is [`Shape::boolean`].
+    pub(crate) fn boolean(&self, name: &'static str) -> Option<bool> {
+        self.text_at(&[name]).map(|text| text == "true")
+    }
+
+    /// Adds a child, unless there is one with this name.
+    pub(crate) fn set_default(&mut self, name: &'static str, text: &str) {
+        if self.child(name).is_none() {
+            self.children.push(Self { name, text: text.to_owned(), children: Vec::new() });
+        }
     }
 
     /// Writes a document with this element as its root.

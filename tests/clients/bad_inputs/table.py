@@ -63,6 +63,7 @@ class Arena:
     bucket: str
     other: str
     ids: dict = field(default_factory=dict)
+    oss_settings: list = field(default_factory=list)  # sub-resources that must not change, and that S3 cannot show
     read_method: str = "GET"
     foreigner: object = None  # an account that owns neither bucket; only the arena "policy" has one
 

@@ -5,6 +5,7 @@ use cairn_policy::{Action, Decision, Denied, Principal};
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::{AuthorisedBucket, ObjectCheck};
+use crate::access::referer::check_referer;
 use crate::access::right::{Right, ServedIn};
 use crate::access::ruling::{TargetState, decide_right, is_allowed_on_open_object, require_allowed};
 
@@ -24,6 +25,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     async fn check_bucket_once(&self) -> Result<Vec<Right>, S3Error> {
         self.check_owner().await?;
         self.check_payer()?;
+        check_referer(&self.exchange, &self.bucket)?;
         let undecided = self.check_bucket_rights()?;
         if self.served_in == ServedIn::WritingRegion {
             let gateway = &self.exchange.gateway;

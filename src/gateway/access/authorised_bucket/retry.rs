@@ -82,7 +82,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// - `OperationAborted` after `BUCKET_ATTEMPTS_MAX` attempts.
     pub(crate) async fn prepare_retry(&mut self, error: impl Into<CallFailure>) -> Result<(), S3Error> {
         self.checked.clear();
-        if self.pin != Pin::Free || self.bucket.upstream.is_some() {
+        if self.pin != Pin::Free || self.bucket.upstream.is_some() || self.bucket.has_mirror_rules() {
             // Storing bytes or asking a source can take far longer than the deadline allows.
             self.exchange.renew_deadline();
         }

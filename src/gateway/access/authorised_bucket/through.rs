@@ -4,7 +4,8 @@
 //! bucket without one, each function here tests one `Option`.
 
 use cairn_catalog::query::{BodyRange, ListedObject, LookupTarget};
-use cairn_imports::through::{Asker, Attributes, IfMissing, Lookup, Overlay, Purpose, ThroughError};
+use cairn_imports::through::{Asker, Attributes, Copies, IfMissing, Lookup, Overlay, Purpose, ThroughError};
+use cairn_model::buckets::require_writable;
 use cairn_objects::{ListPage, ListRequest, ObjectError, OpenVersion, ReadRequest};
 use cairn_policy::Action;
 use cairn_runtime::boxed;
@@ -17,17 +18,36 @@ use http::header::RANGE;
 use super::{AuthorisedBucket, ObjectCheck, WhenFound};
 use crate::access::right::Right;
 use crate::access::ruling::{TargetState, decide_before_tags};
-use crate::request::CallFailure;
+use crate::request::{CallFailure, SentTarget};
 
 impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// Returns the bucket together with its source or origin.
     pub(super) fn overlay(&self) -> Option<Box<Overlay>> {
         self.bucket.upstream.as_ref()?;
+        self.exchange.gateway.read_through().overlay(&self.bucket, self.asker())
+    }
+
+    fn asker(&self) -> Asker {
         // RFC 8586. A proxy may add its own name.
         let values = self.exchange.facts.parts.headers.get_all("cdn-loop");
         let mut names = values.iter().flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
-        let asker = if names.any(|name| name.trim_ascii() == b"cairn") { Asker::Cairn } else { Asker::Client };
-        self.exchange.gateway.read_through().overlay(&self.bucket, asker)
+        if names.any(|name| name.trim_ascii() == b"cairn") { Asker::Cairn } else { Asker::Client }
+    }
+
+    /// Reads a missing key by the bucket's mirror rules, which serve only the GET and HEAD requests of clients.
+    #[boxed]
+    pub(super) async fn open_mirrored(&self, lookup: Lookup) -> Result<OpenVersion, CallFailure> {
+        let (gateway, parts) = (&self.exchange.gateway, &self.exchange.facts.parts);
+        let applies = parts.method.is_safe() && self.asker() == Asker::Client && self.bucket.upstream.is_none();
+        let site = self.bucket.oss_website().filter(|_| applies);
+        let mirror = site.and_then(|site| site.mirror_of(&lookup.key, &parts.headers)).ok_or(ObjectError::NoSuchKey)?;
+        let copies = match require_writable(gateway.model(), gateway.other_regions(), &self.bucket).await {
+            Ok(()) => Copies::Stored,
+            Err(_) => Copies::Forbidden,
+        };
+        let target = parts.extensions.get::<SentTarget>().map_or(&parts.uri, |sent| &sent.0);
+        let request = mirror.request(&lookup.key, target.query(), &parts.headers);
+        C::open_through(self, gateway.read_through().mirror(&self.bucket, request, copies), lookup).await
     }
 
     /// Works like [`Self::overlay`], but leaves out an origin, which serves only reads.

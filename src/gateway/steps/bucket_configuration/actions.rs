@@ -30,6 +30,7 @@ pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
         BucketConfiguration::Policy => Action::GetBucketPolicy,
         BucketConfiguration::PolicyStatus => Action::GetBucketPolicyStatus,
         BucketConfiguration::PublicAccessBlock => Action::GetBucketPublicAccessBlock,
+        BucketConfiguration::Referer => Action::GetBucketReferer,
         BucketConfiguration::Replication
         | BucketConfiguration::ReplicationLocation
         | BucketConfiguration::ReplicationProgress => Action::GetReplicationConfiguration,
@@ -69,6 +70,7 @@ pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
         // The policy status is computed from the policy.
         BucketConfiguration::Policy | BucketConfiguration::PolicyStatus => Action::PutBucketPolicy,
         BucketConfiguration::PublicAccessBlock => Action::PutBucketPublicAccessBlock,
+        BucketConfiguration::Referer => Action::PutBucketReferer,
         BucketConfiguration::Replication
         | BucketConfiguration::ReplicationLocation
         | BucketConfiguration::ReplicationProgress => Action::PutReplicationConfiguration,

@@ -18,6 +18,7 @@ pub(crate) mod replication;
 pub(crate) mod replication_state;
 pub(crate) mod stored_only;
 pub(crate) mod tagging;
+pub(crate) mod website;
 
 use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;

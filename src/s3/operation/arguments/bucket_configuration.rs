@@ -8,6 +8,8 @@ pub(crate) enum WhenUnset {
     Error(S3ErrorCode),
     /// 200 with an empty document. The string is the name of its root element.
     EmptyDocument(&'static str),
+    /// 200 with this document.
+    Document(&'static str),
     /// 200 with the default of `?requestPayment`: the bucket's owner pays.
     BucketOwnerPays,
     /// 200 with an empty list, or an error if the request names an id. Used if a bucket can have several configurations
@@ -191,6 +193,11 @@ bucket_configurations! {
         put: "PutPublicAccessBlock",
         delete: "DeletePublicAccessBlock",
         unset: WhenUnset::Error(S3ErrorCode::NoSuchPublicAccessBlockConfiguration),
+    }
+    Referer "referer" {
+        get: "GetBucketReferer",
+        put: "PutBucketReferer",
+        unset: WhenUnset::Document(crate::referer::NO_RULES),
     }
     Replication "replication" {
         get: "GetBucketReplication",
