@@ -171,9 +171,11 @@ impl S3Client {
             return Ok(answer);
         }
         let document = read_document(answer.body_mut()).await?;
+        // STS wraps the error in another element.
+        let xml = document.find("<Error>").and_then(|start| document.get(start..)).unwrap_or(document.as_str());
         // The admin calls of MinIO answer in JSON.
         let refusal: Refusal =
-            serde_json::from_str(&document).or_else(|_| quick_xml::de::from_str(&document)).unwrap_or_default();
+            serde_json::from_str(&document).or_else(|_| quick_xml::de::from_str(xml)).unwrap_or_default();
         let in_header = answer.headers().get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
         let region = in_header.map(str::to_owned).or(refusal.region);
         bail!(Refusal { status: answer.status().as_u16(), region, ..refusal })

@@ -11,7 +11,7 @@ use http::{HeaderMap, HeaderValue, Method};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::{Call, Keys, Refusal, S3Client};
+use crate::{Call, Keys, S3Client};
 
 /// rclone waits for the program without a limit, and starts one for each attempt to log in.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
@@ -55,13 +55,13 @@ impl Login {
         let client = S3Client::new(context, endpoint, Some(self.keys));
         let checked = context.clock.within(CHECK_TIME_MAX, verify_keys(&client)).await;
         checked.ok().with_context(|| format!("{url} does not answer"))?.context("the login is not accepted")?;
-        let region = client.region.lock().clone();
         Ok(json!({
             "type": "s3",
             "_root": self.root,
             "provider": "Other",
             "endpoint": url,
-            "region": region,
+            // Every cluster accepts this region besides its own.
+            "region": "us-east-1",
             "access_key_id": access_key,
             "secret_access_key": client.secret_key(),
             // rclone checks a bucket by creating it, which needs another right and resets the bucket's ACL.
@@ -76,12 +76,6 @@ impl Login {
 
 /// Calls GetCallerIdentity, which succeeds for every valid key, whatever its policies say.
 async fn verify_keys(client: &S3Client) -> Result<()> {
-    // The client learns the region only from an error of S3. The user may lack the right to this call.
-    if let Err(error) = client.text(Call::new(Method::GET, "").query("max-buckets", "1")).await
-        && error.downcast_ref::<Refusal>().is_none_or(|refusal| refusal.code != "AccessDenied")
-    {
-        return Err(error);
-    }
     let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"))]);
     let call = Call::new(Method::POST, "").headers(headers).body("Action=GetCallerIdentity&Version=2011-06-15");
     let answer = client.text(Call { service: "sts", ..call }).await?;

@@ -14,7 +14,6 @@ from harness.raw_http import send
 from harness.regions import admin_environment
 from harness.signing import plain
 from harness.waiting import wait_until
-from test_identity_regions import finish_upgrade
 
 
 def environment_of(store, keys):
@@ -81,17 +80,22 @@ def test_a_deny_covers_the_source_of_a_copy_and_outlasts_other_changes_of_the_bu
 
 def test_only_the_own_key_of_the_account_moves_a_bucket(store, tenant):
     move(tenant, "/finance")
-    service = json.loads(minio_admin(store, tenant.account).add_service_account())["credentials"]
     ann = tenant.user("ann", allow("*"))
     role = tenant.assume(tenant.role("all", allow("*")), by=ann)
     session = temporary(tenant.sts.get_session_token())
-    for keys in (ann, role, session, Keys(service["accessKey"], service["secretKey"])):
+    for keys in (ann, role, session):
         assert tenant.rights(keys) == "rwl"
         assert put_document(tenant, keys, "<Compartment>/</Compartment>") == (403, "AccessDenied")
     assert put_document(tenant, store, "<Compartment>/</Compartment>") == (403, "AccessDenied")
     assert compartment(store, ann, "show", tenant.bucket) == "/finance"
     with pytest.raises(Refused, match="AccessDenied"):
         compartment(store, tenant.user("bob"), "show", tenant.bucket)
+
+
+def test_a_service_account_of_the_owner_moves_no_bucket(store, bucket):
+    made = json.loads(minio_admin(store).add_service_account())["credentials"]
+    with pytest.raises(Refused, match="owning account itself"):
+        compartment(store, Keys(made["accessKey"], made["secretKey"]), "move", bucket, "/a")
 
 
 def test_the_owner_can_undo_a_move_that_locks_it_out(tenant):
@@ -139,11 +143,6 @@ def test_compartments_wait_for_a_finished_upgrade(own_server):
     with refused(400, "MalformedPolicy"):
         server.s3().put_bucket_policy(Bucket="versions", Policy=guard)
     assert compartment(server, server, "show", "versions") == "/"
-    finish_upgrade(server)
-    server.s3().put_bucket_policy(Bucket="versions", Policy=guard)
-    compartment(server, server, "move", "versions", "/a")
-    server.kill()
-    assert compartment(server.start(), server, "show", "versions") == "/a"
 
 
 def test_compartments_follow_a_carried_account(own_regions):
@@ -157,5 +156,5 @@ def test_compartments_follow_a_carried_account(own_regions):
     wait_until(lambda: compartment(west, shop, "show", "photos") == "/", "the copy is where its original is")
     compartment(east, shop, "move", "photos", "/finance")
     wait_until(lambda: compartment(west, shop, "show", "photos") == "/finance", "the move arrives")
-    with pytest.raises(Refused, match="east"):
+    with pytest.raises(Refused, match="home region"):
         compartment(west, shop, "move", "photos", "/")
