@@ -96,7 +96,7 @@ def proxy(proxy_to: Callable[..., FaultProxy], minio: Minio) -> FaultProxy:
 
 
 @pytest.fixture
-def oss(minio: Minio) -> Iterator[Oss]:
+def imitated_oss(minio: Minio) -> Iterator[Oss]:
     assert NSS_WRAPPER.exists(), "nss_wrapper is not installed: run tests/clients/install.py migration"
     with closing(Oss(minio)) as imitation:
         yield imitation

@@ -214,13 +214,13 @@ def test_encrypted_objects_stay_encrypted_and_the_buckets_default_applies(migrat
         assert [head.get("SSEKMSKeyId") or head.get("ServerSideEncryption") for head in heads] == expected
 
 
-def test_etags_of_oss_stay_in_upper_case_and_are_evidence(migrate, cairn, minio, oss):
-    bucket, old, new = oss.new_bucket(versioned=True), without_checksums(minio), cairn.s3()
+def test_etags_of_oss_stay_in_upper_case_and_are_evidence(migrate, cairn, minio, imitated_oss):
+    bucket, old, new = imitated_oss.new_bucket(versioned=True), without_checksums(minio), cairn.s3()
     old.put_object(Bucket=bucket, Key="a", Body=b"body")
     put_in_parts(old, bucket, "b", {1: 1000})
-    oss.corrupt_body(download_of("a"), times=1)
-    oss.rewrite(lambda _, answer: answer.headers.update({"x-amz-storage-class": "IA"}), about("a"))
-    migration = migrate.start(oss, bucket)
+    imitated_oss.corrupt_body(download_of("a"), times=1)
+    imitated_oss.rewrite(lambda _, answer: answer.headers.update({"x-amz-storage-class": "IA"}), about("a"))
+    migration = migrate.start(imitated_oss, bucket)
     assert evidence(migration.finish()) == {"checksum": 2}
     assert migration.differences(ignore=["etag", "class"]) == []
     assert new.head_object(Bucket=bucket, Key="a")["StorageClass"] == "STANDARD_IA"

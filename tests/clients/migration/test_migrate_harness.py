@@ -48,21 +48,21 @@ def test_the_proxy_spoils_answers_only_while_a_fault_lasts(minio, proxy):
         assert reading.result() == expected
 
 
-def test_the_imitation_of_oss_wants_host_names_and_upper_case_etags(minio, oss, tmp_path):
-    bucket = oss.new_bucket()
+def test_the_imitation_of_oss_wants_host_names_and_upper_case_etags(minio, imitated_oss, tmp_path):
+    bucket = imitated_oss.new_bucket()
     etag = minio.s3().put_object(Bucket=bucket, Key="a", Body=b"a")["ETag"]
     script = f"""
 import boto3, botocore.config
 for style, etag in ("path", '{etag.upper()}'), ("virtual", '{etag}'), ("virtual", '{etag.upper()}'):
     config = botocore.config.Config(s3=dict(addressing_style=style))
-    s3 = boto3.client("s3", endpoint_url="{oss.endpoint}", config=config)
+    s3 = boto3.client("s3", endpoint_url="{imitated_oss.endpoint}", config=config)
     try:
         print(s3.get_object(Bucket="{bucket}", Key="a", IfMatch=etag)["ETag"])
     except s3.exceptions.ClientError as error:
         print(error.response["Error"]["Code"])
 print(s3.list_objects(Bucket="{bucket}")["Contents"][0]["ETag"])
 """
-    said = run([sys.executable, "-c", script], oss.environment(**resolving_oss(tmp_path))).stdout.decode()
+    said = run([sys.executable, "-c", script], imitated_oss.environment(**resolving_oss(tmp_path))).stdout.decode()
     assert said.split() == ["SecondLevelDomainForbidden", "PreconditionFailed", etag.upper(), etag.upper()]
 
 

@@ -109,9 +109,9 @@ def test_a_private_authority_must_be_named(migrate, cairn, tls_minio):
     assert shown(cairn, migrate.remote(tls_minio))["endpoint"] == tls_minio.endpoint
 
 
-def test_a_server_that_wants_host_names_is_found_out(migrate, cairn, oss):
-    oss.new_bucket()
-    assert shown(cairn, migrate.remote(oss))["virtual_hosted"]
+def test_a_server_that_wants_host_names_is_found_out(migrate, cairn, imitated_oss):
+    imitated_oss.new_bucket()
+    assert shown(cairn, migrate.remote(imitated_oss))["virtual_hosted"]
 
 
 def test_each_bucket_is_signed_for_its_own_region(migrate, cairn, minio, proxy):
