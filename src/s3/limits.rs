@@ -21,8 +21,14 @@ pub const PART_BYTES_MIN: u64 = 5 * MIB;
 /// Largest source of one `CopyObject` (S3's limit).
 pub const COPY_BYTES_MAX: u64 = 5 * GIB;
 
+/// Maximum size in bytes to which AppendObject lets an object grow. Clients expect the value of OSS.
+pub const APPENDABLE_BYTES_MAX: u64 = 5 << 30;
+
 /// Longest life of the temporary copy of an archived object: a hundred years.
 pub const RESTORE_DAYS_MAX: u32 = 36_500;
+
+/// Maximum number of days that repeated restores without `Days` add up to. Clients expect the value of OSS.
+pub const REPEATED_RESTORE_DAYS_MAX: u32 = 7;
 /// Total size of the names and values in an object's user metadata (S3's limit).
 pub const USER_METADATA_BYTES_MAX: usize = 2 * KIB as usize;
 /// Total size of the names and values in a request's headers (S3's limit). A request above this limit gets

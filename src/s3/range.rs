@@ -103,10 +103,7 @@ fn number(text: &str) -> Option<u64> {
 
 /// The source range of an UploadPartCopy request. Both ends are included, and `first <= last`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct CopyRange {
-    first: u64,
-    last: u64,
-}
+pub struct CopyRange(RequestRange);
 
 impl CopyRange {
     /// Parses `bytes=a-b`, the only form that `x-amz-copy-source-range` allows.
@@ -118,7 +115,7 @@ impl CopyRange {
         let ends = text.strip_prefix("bytes=").and_then(|spec| spec.split_once('-'));
         let ends = ends.and_then(|(first, last)| Some((number(first)?, number(last)?)));
         match ends {
-            Some((first, last)) if first <= last => Ok(Self { first, last }),
+            Some((first, last)) if first <= last => Ok(Self(RequestRange::FromTo(first, last))),
             _ => Err(S3Error::invalid_argument(
                 "x-amz-copy-source-range",
                 text,
@@ -128,6 +125,11 @@ impl CopyRange {
         }
     }
 
+    /// Works like [`Self::parse`], but also accepts `bytes=a-` and `bytes=-n`, which the SDKs of OSS send.
+    pub(crate) fn parse_open_ended(text: &str) -> Result<Self, S3Error> {
+        RequestRange::parse(text).map_or_else(|| Self::parse(text), |range| Ok(Self(range)))
+    }
+
     /// Returns the range in a source of this size. A range that extends past the end is an error here, whereas a read
     /// would truncate it.
     ///
@@ -135,10 +137,10 @@ impl CopyRange {
     ///
     /// `InvalidRange` for a range that reaches past the end.
     pub fn resolve(self, size: u64) -> Result<ByteRange, S3Error> {
-        if self.last >= size {
-            return Err(unsatisfiable(format!("bytes={}-{}", self.first, self.last), size));
+        if matches!(self.0, RequestRange::FromTo(_, last) if last >= size) {
+            return Err(unsatisfiable(self.0.to_string(), size));
         }
-        Ok(ByteRange { offset: self.first, len: self.last - self.first + 1 })
+        self.0.resolve(size)
     }
 }
 

@@ -3,6 +3,7 @@
 use cairn_types::UnixMillis;
 use cairn_types::s3::StorageClass;
 
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::format_http_date;
 use crate::limits::RESTORE_DAYS_MAX;
@@ -10,16 +11,22 @@ use crate::xml::{Document, XmlWriter, missing, unexpected};
 
 /// The body of `RestoreObject`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct RestoreRequest {
-    /// How long the copy stays.
-    pub days: u32,
+pub enum RestoreRequest {
+    /// The copy stays for these days, and then until midnight UTC.
+    DaysToMidnight(u32),
+    Days(u32),
+    /// The copy stays one day longer than it would have.
+    OneMoreDay,
 }
 
 impl RestoreRequest {
     /// # Errors
     ///
     /// `MalformedXML`; `InvalidArgument` for `Days` out of range; `NotImplemented` for a query on the archived object.
-    pub fn parse(body: &[u8]) -> Result<Self, S3Error> {
+    pub(crate) fn parse(body: &[u8], dialect: Dialect) -> Result<Self, S3Error> {
+        if dialect == Dialect::Oss && body.is_empty() {
+            return Ok(Self::OneMoreDay);
+        }
         let mut document = Document::open(body, "RestoreRequest")?;
         let mut days = None;
         while let Some(element) = document.next_child()? {
@@ -27,6 +34,7 @@ impl RestoreRequest {
                 "Days" if days.is_none() => days = Some(document.value(|text| text.trim().parse::<i64>().ok())?),
                 "Tier" => check_speed(&mut document)?,
                 "GlacierJobParameters" => check_job_parameters(&mut document)?,
+                "JobParameters" if dialect == Dialect::Oss => check_job_parameters(&mut document)?,
                 "Description" => document.skip()?,
                 "Type" | "SelectParameters" | "OutputLocation" => {
                     let message = format!("A restore with {element} is not implemented.");
@@ -36,9 +44,14 @@ impl RestoreRequest {
             }
         }
         document.finish()?;
-        let days = days.ok_or_else(|| missing("Days"))?;
+        let Some(days) = days else {
+            return if dialect == Dialect::Oss { Ok(Self::OneMoreDay) } else { Err(missing("Days")) };
+        };
         match u32::try_from(days) {
-            Ok(days @ 1..=RESTORE_DAYS_MAX) => Ok(Self { days }),
+            Ok(days @ 1..=RESTORE_DAYS_MAX) => Ok(match dialect {
+                Dialect::S3 => Self::DaysToMidnight(days),
+                Dialect::Oss => Self::Days(days),
+            }),
             _ => {
                 let message = format!("Days must be between 1 and {RESTORE_DAYS_MAX}.");
                 Err(S3Error::invalid_argument("Days", days.to_string(), message))
@@ -96,5 +109,7 @@ pub fn archived(class: StorageClass) -> S3Error {
 /// Returns the error for restoring an object that can be read as it is.
 pub fn not_archived(class: StorageClass) -> S3Error {
     let message = "Restore is not allowed, because the object is not archived. It can be read as it is.";
-    S3Error::with_message(S3ErrorCode::InvalidObjectState, message).element("StorageClass", class.as_str())
+    S3Error::with_message(S3ErrorCode::InvalidObjectState, message)
+        .in_oss(S3ErrorCode::OperationNotSupported)
+        .element("StorageClass", class.as_str())
 }

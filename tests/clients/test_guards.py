@@ -16,6 +16,7 @@ from harness.accounts import admin_cli, new_account, random_name
 from harness.errors import refused
 from harness.files import pattern
 from harness.kept_data import FOLDER, restore
+from harness.oss_signing import oss_signer
 from harness.raw_http import connect, read_response, send
 from harness.signing import now, plain
 from harness.waiting import wait_until
@@ -132,7 +133,19 @@ def archive(scene, acl):
     return scene.paused("archive.tar", [EXTRACT, ("x-amz-acl", acl)], entry(KEY, BODY) + END)
 
 
-APPENDS = [first_append, append]
+def oss_request(scene, method, query, headers=(), body=b""):
+    request = plain(method, f"/{scene.bucket}/{KEY}", scene.store.host, query, headers, body)
+    return oss_signer(scene.store).sign(request)
+
+
+def oss_append(scene, acl):
+    scene.admin.delete_object(**scene.at)
+    scene.raw(oss_request(scene, "POST", [("append", None), ("position", "0")], body=BODY[:10]))
+    scene.writer.put_object_acl(**scene.at, ACL=acl)
+    return lambda: scene.raw(oss_request(scene, "POST", [("append", None), ("position", "10")], body=BODY[10:]))
+
+
+APPENDS = [first_append, append, oss_append]
 WRITES = [put, form, copy, copy_onto_itself, complete, rename, archive, *APPENDS]
 
 

@@ -38,7 +38,7 @@ use futures::future::BoxFuture;
 pub(crate) use self::before_serving::{BeforeServing, CheckedVersion};
 pub(crate) use self::condition_values::storage_headers;
 pub(crate) use self::retry::retry_on_change;
-pub(crate) use self::when_found::{Admitted, AdmittedReply, WhenFound};
+pub(crate) use self::when_found::{Admitted, AdmittedReply, Symlinks, WhenFound};
 use cairn_model::buckets::{Bucket, Freshness, Moment, QualifiedName};
 
 use super::missing_object::{marker_error, name_missing_key};

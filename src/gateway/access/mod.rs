@@ -29,7 +29,8 @@ mod right;
 mod ruling;
 
 pub(crate) use authorised_bucket::{
-    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, WhenFound, look_up, retry_on_change, storage_headers,
+    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, Symlinks, WhenFound, look_up, retry_on_change,
+    storage_headers,
 };
 pub(crate) use conditions::setting_headers;
 pub(crate) use kinds::{Access, DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};

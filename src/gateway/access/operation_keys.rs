@@ -49,6 +49,8 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         Operation::PostObject(_) => {
             creates_object(&[Acl, Tags, Storage, Retention, LegalHold, Encryption, CustomerKey])
         }
+        Operation::AppendObject(_) => creates_object(&[Acl, Tags, Storage, Encryption]),
+        Operation::PutSymlink(_) => creates_object(&[Acl, Tags, Storage, Encryption, IfNoneMatch]),
         Operation::CopyObject(_) => creates_object(&[
             Acl,
             Tags,
@@ -103,6 +105,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
 
         Operation::AbortMultipartUpload(_)
         | Operation::GetPart(_)
+        | Operation::GetSymlink(_)
         | Operation::ListParts(_)
         | Operation::GetObjectAcl(_)
         | Operation::GetObjectTagging(_)

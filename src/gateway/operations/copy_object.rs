@@ -3,13 +3,13 @@
 //! If an object is copied onto itself, the bytes stay in place where possible, and only the metadata is replaced.
 
 use cairn_catalog::reply::Published;
-use cairn_catalog::rows::{EncryptionMode, ObjectMeta, VersioningMode};
+use cairn_catalog::rows::{EncryptionMode, ObjectMeta, VersionKind, VersioningMode};
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::{NewEncryption, shown_encryption};
 use cairn_objects::{PutRequest, ReplaceRequest, StageTarget, Staged};
 use cairn_policy::Action;
 use cairn_s3::checksum::ObjectChecksum;
-use cairn_s3::operation::{CopyMetadata, CopyObject, CopyObjectOutput, CopyTags};
+use cairn_s3::operation::{CopyMetadata, CopyObject, CopyObjectOutput, CopyTags, SelfCopy};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
@@ -17,8 +17,8 @@ use cairn_types::s3::{ETag, StandardHeaders};
 
 use super::Serve;
 use crate::access::{
-    Admitted, AuthorisedBucket, DecidedBeforeServing, READ_TAGS, Right, ServedIn, WhenFound, authorise_copy_source,
-    retry_on_change,
+    Admitted, AuthorisedBucket, DecidedBeforeServing, READ_TAGS, Right, ServedIn, Symlinks, WhenFound,
+    authorise_copy_source, retry_on_change,
 };
 use crate::limits::VERSION_TRIES_MAX;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
@@ -26,6 +26,7 @@ use crate::steps::copy_source::{find_source, refuse_too_large};
 use crate::steps::encryption::{new_encryption, seal_for_object, unlocked};
 use crate::steps::facts::{object_checksum, parts_count};
 use crate::steps::new_object::{Protection, SentChecksum, meta_of_headers, rights_of_new_object, with_settings};
+use crate::steps::overwrite;
 use crate::steps::preconditions::with_condition;
 use crate::steps::quota::{NewBytes, require_room};
 
@@ -66,7 +67,7 @@ async fn copy_object(
 ) -> Result<CopyObjectOutput, S3Error> {
     let protection = Protection::checked(exchange, &mut bucket, &copy.settings, SentChecksum::NoBody).await?;
     let mut source = authorise_copy_source(exchange, &copy.source, copy.expected_source_owner).await?;
-    if source.id() == bucket.id() && copy.changes_nothing_in_same_bucket() {
+    if copy.onto_itself == SelfCopy::Rewrites && source.id() == bucket.id() && copy.changes_nothing_in_same_bucket() {
         return Err(S3Error::with_message(
             S3ErrorCode::InvalidRequest,
             "This copy request is illegal because it is trying to copy an object to itself without changing the \
@@ -93,15 +94,19 @@ async fn try_copy(
     copy: &CopyObject,
     protection: &Protection,
 ) -> Result<CopyObjectOutput, S3Error> {
-    let found = find_source(exchange, source, &copy.source, &copy.source_conditions).await?;
-    refuse_too_large(found.size())?;
+    let is_update = copy.onto_itself == SelfCopy::Updates && bucket.id() == source.id() && copy.key == copy.source.key;
+    let symlinks = if is_update { Symlinks::Keep } else { Symlinks::Follow };
+    let found = find_source(exchange, source, &copy.source, &copy.source_conditions, symlinks).await?;
+    if !is_update {
+        refuse_too_large(found.size())?;
+    }
     adopt_source_tags(bucket, source, copy, &found).await?;
     let found = unlocked(exchange, found, copy.source_customer_key.as_ref()).await?;
 
     let encryption = new_encryption(exchange, bucket, &copy.settings.encryption).await?;
     let encryption_output =
         shown_encryption(encryption.as_ref().map(|new| &new.row), copy.settings.encryption.customer_key());
-    let attempt = Attempt { copy, found: &found, protection };
+    let attempt = Attempt { copy, found: &found, protection, is_update };
     let copied =
         if can_keep_bytes(bucket, source, copy, &found, encryption.as_ref()) && attempt.is_in_pool(bucket).await? {
             attempt.replace_metadata(bucket).await
@@ -115,8 +120,9 @@ async fn try_copy(
         etag: copied.etag,
         last_modified,
         checksum: copied.checksum,
+        crc64: copied.crc64,
         version_id: bucket.shown_id(copied.published.id()),
-        source_version_id: source.shown_id(found.version().id()),
+        source_version_id: source.shown_id(found.named().version().id()),
         encryption: encryption_output,
         expiration: bucket.configuration().expiration(copy.key.as_str(), last_modified, found.size(), &copied.meta),
     })
@@ -130,13 +136,13 @@ async fn adopt_source_tags(
     copy: &CopyObject,
     found: &Admitted,
 ) -> Result<(), S3Error> {
-    if copy.tags != CopyTags::Copy || found.version().meta.tags.is_empty() {
+    if copy.tags != CopyTags::Copy || found.named().version().meta.tags.is_empty() {
         return Ok(());
     }
     source.require(vec![Right::on_version(READ_TAGS, &copy.source.key, copy.source.version_id.clone())]).await?;
     // From here on, policy conditions see the source's tags as the request's tags. Check the rights again with them.
     let ignored_headers = Vec::new();
-    *bucket = bucket.authorised_with_stored_tags(&found.version().meta.tags, ignored_headers).await?;
+    *bucket = bucket.authorised_with_stored_tags(&found.named().version().meta.tags, ignored_headers).await?;
     bucket.require(vec![Right::on_new_object(Action::PutObjectTagging, &copy.key)]).await
 }
 
@@ -149,7 +155,7 @@ fn can_keep_bytes(
     encryption: Option<&NewEncryption>,
 ) -> bool {
     let version = found.version();
-    let is_same_key = bucket.id() == source.id() && copy.key == copy.source.key;
+    let is_same_key = bucket.id() == source.id() && copy.key == copy.source.key && found.followed_to().is_none();
     // Unless versioning is enabled, a write replaces the version whose id is "null".
     let replaces_null_version = bucket.configuration().settings.versioning != VersioningMode::Enabled;
     let overwrites_source = is_same_key && found.is_latest() && version.null && replaces_null_version;
@@ -176,6 +182,8 @@ struct Attempt<'a> {
     copy: &'a CopyObject,
     found: &'a Admitted,
     protection: &'a Protection,
+    /// Whether the copy keeps the ETag and the kind of its source (see [`SelfCopy::Updates`]).
+    is_update: bool,
 }
 
 struct Copied {
@@ -183,6 +191,7 @@ struct Copied {
     meta: ObjectMeta,
     etag: ETag,
     checksum: Option<ObjectChecksum>,
+    crc64: Option<u64>,
 }
 
 impl Attempt<'_> {
@@ -201,14 +210,23 @@ impl Attempt<'_> {
             source: version.order,
             meta: ObjectMeta { encryption: version.meta.encryption.clone(), ..self.meta(bucket) },
         };
+        let guard = self.copy.settings.overwrite;
         let published = retry_on_change!(bucket, |view| async {
             let mut request = request.clone();
             self.protection.apply_to(bucket, &mut request.meta)?;
+            request.precondition = overwrite::condition(bucket, &request.key, guard, &request.precondition);
             bucket.prepare_condition(&request.key, &request.precondition).await?;
             bucket.objects().replace_metadata(&view, request).await.map_err(CallFailure::from)
-        })?;
+        })
+        .map_err(|error| overwrite::explain(error, guard))?;
         let checksum = object_checksum(&version.facts, parts_count(version));
-        Ok(Copied { published, meta: request.meta, etag: version.facts.etag.clone(), checksum })
+        Ok(Copied {
+            published,
+            meta: request.meta,
+            etag: version.facts.etag.clone(),
+            checksum,
+            crc64: version.facts.crc64_xz,
+        })
     }
 
     /// Stores the source's bytes a second time, and publishes them as a new version.
@@ -227,7 +245,13 @@ impl Attempt<'_> {
         let published = self.protection.publish(bucket, &request, &staged).await?;
         let measured = staged.measured();
         let checksum = ObjectChecksum::FullObject(measured.requested_checksum.unwrap_or(measured.crc64_nvme));
-        Ok(Copied { published, meta: request.meta, etag: measured.etag(), checksum: Some(checksum) })
+        Ok(Copied {
+            published,
+            meta: request.meta,
+            etag: staged.etag(),
+            checksum: Some(checksum),
+            crc64: Some(measured.crc64_xz),
+        })
     }
 
     /// Stores the source's bytes under the new key, without making them visible. The checksum keeps the source's
@@ -238,6 +262,7 @@ impl Attempt<'_> {
         encryption: Option<&NewEncryption>,
     ) -> Result<Staged, S3Error> {
         let size = self.found.size();
+        refuse_too_large(size)?;
         require_room(bucket, &self.copy.key, NewBytes::Version(&self.copy.precondition), Some(size)).await?;
         let source_algorithm = self.found.version().facts.checksums.first().map(|checksum| checksum.algorithm);
         let target = StageTarget {
@@ -249,15 +274,20 @@ impl Attempt<'_> {
             checksum: self.copy.checksum_algorithm.or(source_algorithm),
             seal: seal_for_object(encryption),
         };
-        let staged = bucket.objects().stage_copy(target, self.found, 0..size).await;
-        Ok(staged.map_err(CallFailure::from)?)
+        let staged = bucket.objects().stage_copy(target, self.found, 0..size).await.map_err(CallFailure::from)?;
+        if !self.is_update {
+            return Ok(staged);
+        }
+        let source = self.found.version();
+        let staged = staged.with_etag(source.facts.etag.clone());
+        Ok(if source.kind == VersionKind::Appendable { staged.appendable() } else { staged })
     }
 
     /// Returns the metadata of the copy: from the source or from the request, as the request says.
     fn meta(&self, bucket: &AuthorisedBucket) -> ObjectMeta {
         let copy = self.copy;
         let owner = &self.protection.writer;
-        let source = &self.found.version().meta;
+        let source = &self.found.named().version().meta;
         let base = match &copy.metadata {
             CopyMetadata::Replace { headers, user_metadata } => {
                 meta_of_headers(owner, headers.clone(), user_metadata.clone())
@@ -265,7 +295,7 @@ impl Attempt<'_> {
             // A website redirect is not copied. Like an ACL, it must be requested with each copy.
             CopyMetadata::Copy => ObjectMeta {
                 owner: owner.clone(),
-                headers: StandardHeaders { website_redirect: None, ..source.headers.clone() },
+                headers: StandardHeaders { website_redirect: None, ..self.found.headers() },
                 user: source.user.clone(),
                 ..ObjectMeta::default()
             },
@@ -274,6 +304,7 @@ impl Attempt<'_> {
             CopyTags::Copy => TagSet::from_stored(source.tags.clone()),
             CopyTags::Replace(tags) => tags.clone(),
         };
-        with_settings(bucket, base, tags, &copy.settings)
+        let symlink_target = source.symlink_target.clone().filter(|_| self.is_update);
+        with_settings(bucket, ObjectMeta { symlink_target, ..base }, tags, &copy.settings)
     }
 }

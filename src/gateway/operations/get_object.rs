@@ -34,7 +34,7 @@ impl Serve for GetObject {
         let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
         let output = describe(bucket, read, &found).await?;
         let bytes = bytes_of(&found, output.bytes).await?;
-        report_read(exchange, bucket.configuration(), Event::Get, &read.key, found.version());
+        report_read(exchange, bucket.configuration(), Event::Get, &read.key, found.named().version());
         Ok(found.reply(Reply::from(output).with_body(bytes)))
     }
 }

@@ -37,6 +37,7 @@ impl Serve for GetObjectAttributes {
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let mut found = bucket.find_object(&self.key, self.version_id.clone(), BodyRange::Nothing).await?;
         if self.wants(ObjectAttribute::ObjectParts)
+            && found.followed_to().is_none()
             && found.foreign_body().is_some_and(|body| body.parts_count().is_some())
         {
             found = bucket.find_stored(&self.key, self.version_id.as_ref()).await?;
@@ -64,6 +65,7 @@ async fn requested_parts(
         return Ok((Vec::new(), false));
     }
     let Some(upload) = found.upload_place() else { return Ok((Vec::new(), false)) };
+    let key = found.followed_to().unwrap_or(&get.key);
     let parts_max = get.max_parts as usize;
     // One part more than requested shows whether the list is truncated.
     let page_size = get.max_parts.saturating_add(1);
@@ -71,7 +73,7 @@ async fn requested_parts(
     let mut parts = Vec::new();
     loop {
         let page =
-            retry_on_change!(bucket, |view| bucket.objects().object_parts(&view, &get.key, upload, after, page_size))?;
+            retry_on_change!(bucket, |view| bucket.objects().object_parts(&view, key, upload, after, page_size))?;
         for row in page.parts {
             after = row.number;
             if !upload.parts.contains(row.number) {

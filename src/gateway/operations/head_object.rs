@@ -40,7 +40,7 @@ impl Serve for HeadObject {
             }
         }
         let output = describe(bucket, read, &found).await?;
-        report_read(exchange, bucket.configuration(), Event::Head, &read.key, found.version());
+        report_read(exchange, bucket.configuration(), Event::Head, &read.key, found.named().version());
         Ok(found.reply(HeadObjectOutput { head: output.head }))
     }
 }

@@ -6,6 +6,7 @@
 
 // The table of operations could generate these lines, but rustfmt skips files whose `mod` line comes from a macro.
 mod abort_multipart_upload;
+mod append_object;
 mod complete_multipart_upload;
 mod copy_object;
 mod create_bucket;
@@ -27,6 +28,7 @@ mod get_object_legal_hold;
 mod get_object_retention;
 mod get_object_tagging;
 mod get_part;
+mod get_symlink;
 mod head_bucket;
 mod head_object;
 mod list_buckets;
@@ -48,6 +50,7 @@ mod put_object_acl;
 mod put_object_legal_hold;
 mod put_object_retention;
 mod put_object_tagging;
+mod put_symlink;
 mod rename_object;
 mod restore_object;
 mod select_object_content;

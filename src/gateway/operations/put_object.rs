@@ -2,7 +2,7 @@
 //!
 //! Two special kinds of PUT have their own files: `append` and `archive`.
 
-mod append;
+pub(super) mod append;
 mod archive;
 
 use cairn_model::buckets::Freshness;
@@ -48,7 +48,7 @@ impl Serve for PutObject {
         let output = if Unpacking::is_requested(&self) {
             Box::pin(archive::unpack(exchange, bucket, self, payload)).await?
         } else if let Some(offset) = self.write_offset {
-            Box::pin(append::append(exchange, bucket, self, offset, payload)).await?
+            Box::pin(append::append(exchange, bucket, self, append::AppendTo::AnyObject, offset, payload)).await?
         } else {
             store(exchange, bucket, self, payload).await?
         };
@@ -75,7 +75,7 @@ pub(super) async fn store(
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     require_room(bucket, &put.key, NewBytes::Version(&put.precondition), payload.length()).await?;
     let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;
-    let published = publish(bucket, put, &protection, encryption, &body).await?;
+    let published = publish(bucket, put, &protection, encryption, &body, None).await?;
     Ok(output(published, &body))
 }
 
@@ -93,21 +93,23 @@ async fn stage_body(
 }
 
 /// A published version, as the answer shows it.
-struct NewVersion {
+pub(super) struct NewVersion {
     id: Option<VersionId>,
     encryption: Option<ShownEncryption>,
     expiration: Option<RemovalNotice>,
 }
 
 /// Makes the staged body visible as the latest version of its key, if the request's condition holds.
-async fn publish(
+pub(super) async fn publish(
     bucket: &mut AuthorisedBucket,
     put: PutObject,
     protection: &Protection,
     encryption: Option<NewEncryption>,
     body: &StagedBody,
+    symlink_target: Option<ObjectKey>,
 ) -> Result<NewVersion, S3Error> {
     let mut meta = new_meta(bucket, &protection.writer, put.headers, put.user_metadata, put.tags, &put.settings);
+    meta.symlink_target = symlink_target;
     meta.encryption = encryption.map(|new| new.row);
     let request = PutRequest { key: put.key, precondition: put.precondition.clone(), meta, checksum: body.checksum };
     let published = protection.publish(bucket, &request, &body.staged).await;
@@ -121,11 +123,11 @@ async fn publish(
 }
 
 /// Builds the answer. It repeats the client's checksum, or else shows the CRC that was computed for the body.
-fn output(version: NewVersion, body: &StagedBody) -> PutObjectOutput {
+pub(super) fn output(version: NewVersion, body: &StagedBody) -> PutObjectOutput {
     let measured = body.staged.measured();
     let checksum = body.checksum.map_or(measured.crc64_nvme, |sent| sent.value);
     PutObjectOutput {
-        etag: measured.etag(),
+        etag: body.staged.etag(),
         crc64: Some(measured.crc64_xz),
         checksum: Some(ObjectChecksum::FullObject(checksum)),
         version_id: version.id,

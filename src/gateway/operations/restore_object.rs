@@ -1,8 +1,11 @@
 //! `POST /bucket/key?restore`: asks for a temporary copy of an archived version.
 
+use std::time::Duration;
+
 use cairn_catalog::reply::Restoring;
 use cairn_objects::KeepCopy;
 use cairn_policy::Action;
+use cairn_s3::limits::REPEATED_RESTORE_DAYS_MAX;
 use cairn_s3::operation::{RestoreObject, RestoreObjectOutput};
 use cairn_s3::restore::{RestoreRequest, not_archived};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -30,15 +33,25 @@ impl Serve for RestoreObject {
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         require_lifecycle_format(exchange, "RestoreObject").await?;
         let found = bucket.find_stored(&self.object.key, self.object.version_id.as_ref()).await?;
-        self.checksums.verify(body.document())?;
-        let days = RestoreRequest::parse(body.document())?.days;
-        let keep = KeepCopy::AtLeast(exchange.gateway.model().settings().lifecycle_day.saturating_mul(days));
         let (key, version) = (&self.object.key, found.version());
+        let day = exchange.gateway.model().settings().lifecycle_day;
+        let keep = match self.request(body.document())? {
+            RestoreRequest::DaysToMidnight(days) => KeepCopy::AtLeast(day.saturating_mul(days)),
+            RestoreRequest::Days(days) => KeepCopy::Exactly(day.saturating_mul(days)),
+            RestoreRequest::OneMoreDay => {
+                let end = version.restore().map_or(0, |copy| copy.expires.0);
+                let left = Duration::from_millis(end.saturating_sub(bucket.now().0));
+                // A copy that has got more days from an earlier request keeps them.
+                KeepCopy::Exactly(left.saturating_add(day).min(day.saturating_mul(REPEATED_RESTORE_DAYS_MAX)).max(left))
+            }
+        };
+        let is_link = version.meta.symlink_target.is_some();
         let has_started =
             match retry_on_change!(bucket, |view| bucket.objects().restore(&view, key, version.order, keep))? {
                 Restoring::Started => true,
                 Restoring::Extended => false,
                 Restoring::InProgress => return Err(S3ErrorCode::RestoreAlreadyInProgress.into()),
+                Restoring::NotArchived if !is_link && self.accepts_unmoved(version.meta.class) => false,
                 Restoring::NotArchived => return Err(not_archived(version.meta.class)),
             };
         Ok(found.reply(RestoreObjectOutput { has_started, version_id: bucket.shown_id(version.id()) }))

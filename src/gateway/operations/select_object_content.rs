@@ -54,8 +54,8 @@ impl Serve for SelectObjectContent {
             progress,
         };
         let first = events.next().await?;
-        report_read(exchange, bucket.configuration(), Event::Get, &self.object.key, found.version());
-        let output = SelectObjectContentOutput { version_id: bucket.shown_id(found.version().id()) };
+        report_read(exchange, bucket.configuration(), Event::Get, &self.object.key, found.named().version());
+        let output = SelectObjectContentOutput { version_id: bucket.shown_id(found.named().version().id()) };
         Ok(found.reply(Reply::from(output).with_body(events.into_body(first))))
     }
 }

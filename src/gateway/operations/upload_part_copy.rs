@@ -11,7 +11,9 @@ use cairn_s3::operation::{UploadPartCopy, UploadPartCopyOutput};
 use cairn_s3::range::ByteRange;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, authorise_copy_source, retry_on_change};
+use crate::access::{
+    AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, Symlinks, authorise_copy_source, retry_on_change,
+};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::copy_source::{find_source, refuse_too_large};
 use crate::steps::encryption::{seal_for_part, unlocked};
@@ -50,7 +52,8 @@ async fn copy_part(
     let upload = retry_on_change!(bucket, |view| objects.upload(&view, &copy.key, copy.upload_id))?;
 
     let mut source_bucket = authorise_copy_source(&exchange, &copy.source, copy.expected_source_owner).await?;
-    let source = find_source(&exchange, &mut source_bucket, &copy.source, &copy.source_conditions).await?;
+    let source =
+        find_source(&exchange, &mut source_bucket, &copy.source, &copy.source_conditions, Symlinks::Follow).await?;
     let source = unlocked(&exchange, source, copy.source_customer_key.as_ref()).await?;
 
     let encryption = upload.meta.encryption.as_ref();
@@ -76,9 +79,10 @@ async fn copy_part(
     let measured = staged.measured();
     Ok(UploadPartCopyOutput {
         etag: measured.etag(),
+        crc64: Some(measured.crc64_xz),
         last_modified: published.modified,
         checksum: measured.requested_checksum.unwrap_or(measured.crc64_nvme),
-        source_version_id: source_bucket.shown_id(source.version().id()),
+        source_version_id: source_bucket.shown_id(source.named().version().id()),
         encryption: shown_encryption(encryption, copy.encryption.customer_key()),
     })
 }

@@ -127,8 +127,9 @@ impl Report {
         let BucketNotes { bucket: Some(bucket), head: Some(head), object_size, needed_acl } = noted else { return };
         let (of_head, progress) = (head.record(), &self.progress);
         let error = self.notes.error.get().copied().filter(|code| !code.status().is_redirection());
-        let is_upload =
-            matches!(self.operation, "PutObject" | "UploadPart") && error.is_none() && progress.status.is_some();
+        let is_upload = matches!(self.operation, "PutObject" | "AppendObject" | "UploadPart")
+            && error.is_none()
+            && progress.status.is_some();
         let record = AccessRecord {
             requester: self.caller.get().map(|known| known.caller.principal()),
             operation: OperationLabel::Request { name: self.operation, method: of_head.http.method },

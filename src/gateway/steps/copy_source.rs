@@ -7,7 +7,7 @@ use cairn_s3::limits::COPY_BYTES_MAX;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::facts::object_facts;
-use crate::access::{Admitted, AuthorisedBucket, WhenFound};
+use crate::access::{Admitted, AuthorisedBucket, Symlinks, WhenFound};
 use crate::request::{CallFailure, Exchange};
 
 /// Finds the version that a copy reads, and checks the source conditions.
@@ -16,8 +16,9 @@ pub(crate) async fn find_source(
     bucket: &mut AuthorisedBucket<WhenFound>,
     source: &CopySource,
     conditions: &ReadConditions,
+    symlinks: Symlinks,
 ) -> Result<Admitted, S3Error> {
-    let found = bucket.find_object(&source.key, source.version_id.clone(), BodyRange::From(0)).await;
+    let found = bucket.find_with(symlinks, &source.key, source.version_id.clone(), BodyRange::From(0)).await;
     exchange.log_copy_source(bucket.configuration(), source, found.as_ref().map(|found| found.version().facts.size));
     let found = found.map_err(|error| match error.code {
         S3ErrorCode::MethodNotAllowed => S3Error::with_message(

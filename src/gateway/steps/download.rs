@@ -57,7 +57,9 @@ async fn part_facts(
     // `partNumber=2` selects the part whose `part.number` is 5.
     let Some(part) = found.part(u32::from(number.get()) - 1) else { return Ok(None) };
     let checksum = match read.checksum_mode {
-        ChecksumMode::Enabled => part_checksum(bucket, &read.key, found, part.number).await?,
+        ChecksumMode::Enabled => {
+            part_checksum(bucket, found.followed_to().unwrap_or(&read.key), found, part.number).await?
+        }
         ChecksumMode::Off => None,
     };
     Ok(Some(PartFacts { bytes: ByteRange { offset: part.offset, len: part.length }, checksum }))
@@ -83,22 +85,24 @@ async fn part_checksum(
 /// their own. SSE-C details appear only if the request included the SSE-C key.
 fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found: &Admitted) -> ShownSettings {
     let key = &read.key;
-    let version = found.version();
+    // These two differ if a symlink was followed.
+    let (named, content) = (found.named(), found.version());
+    let version = named.version();
     let meta = &version.meta;
-    let redirect = meta.headers.website_redirect.as_ref().and_then(|bytes| std::str::from_utf8(bytes).ok());
+    let redirect = content.meta.headers.website_redirect.as_ref().and_then(|bytes| std::str::from_utf8(bytes).ok());
     let may_read_tags = || bucket.may_on_version(&Right::on_version(READ_TAGS, key, read.version_id.clone()), version);
     let lock_if_allowed = |action| {
         let lock = meta.lock.as_ref()?;
         let right = Right::on_object(action, key, read.version_id.clone());
         if bucket.may_on_version(&right, version) { Some(lock) } else { None }
     };
-    let expiration = || bucket.configuration().expiration(key.as_str(), version.last_modified(), found.size(), meta);
+    let expiration = || bucket.configuration().expiration(key.as_str(), version.last_modified(), named.size(), meta);
     ShownSettings {
-        expiration: found.is_latest().then(expiration).flatten(),
-        encryption: shown_encryption(meta.encryption.as_ref(), read.customer_key.as_ref()),
-        replication: shown_replication(bucket.configuration().routes(), key, version, found.deliveries()),
-        storage_class: meta.class,
-        restore: version.restore().map(restore_status),
+        expiration: named.is_latest().then(expiration).flatten(),
+        encryption: shown_encryption(content.meta.encryption.as_ref(), read.customer_key.as_ref()),
+        replication: shown_replication(bucket.configuration().routes(), key, version, named.deliveries()),
+        storage_class: content.meta.class,
+        restore: content.restore().map(restore_status),
         website_redirect: redirect.and_then(|text| WebsiteRedirect::parse(text).ok()),
         tag_count: if !meta.tags.is_empty() && may_read_tags() { meta.tags.len() } else { 0 },
         retention: lock_if_allowed(Action::GetObjectRetention).and_then(|lock| lock.retention),

@@ -13,19 +13,19 @@ use crate::access::Admitted;
 
 /// Returns the attributes that every reader of a version may see.
 pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
-    let version = found.version();
+    let (version, named) = (found.version(), found.named().version());
     let parts_count = found.foreign_body().map_or_else(|| parts_count(version), |body| body.parts_count());
     ObjectFacts {
         size: version.facts.size,
         etag: version.facts.etag.clone(),
-        last_modified: version.last_modified(),
-        headers: version.meta.headers.clone(),
-        user_metadata: UserMetadata::from_pairs(version.meta.user.clone()),
+        last_modified: version.last_modified().max(named.last_modified()),
+        headers: found.headers(),
+        user_metadata: UserMetadata::from_pairs(named.meta.user.clone()),
         checksum: object_checksum(&version.facts, parts_count),
         crc64: version.facts.crc64_xz,
-        object_type: object_type(version.kind, &version.facts.etag),
+        object_type: object_type(named.kind, &version.facts.etag),
         parts_count,
-        version_id: bucket.shown_id(version.id()),
+        version_id: bucket.shown_id(named.id()),
         settings: ShownSettings::default(),
     }
 }

@@ -11,7 +11,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketName, ObjectKey, VersionId};
 use futures::future::try_join_all;
 
-use crate::access::{Access, DecidedWhenFound, READ, READ_TAGS, Right, ServedIn};
+use crate::access::{Access, DecidedWhenFound, READ, READ_TAGS, Right, ServedIn, Symlinks};
 use crate::limits::{LISTED_METADATA_BYTES_MAX, LISTED_METADATA_LOOKUPS_MAX};
 use crate::request::Exchange;
 
@@ -74,7 +74,7 @@ async fn look_up(
     let rights = vec![Right::on_version(READ, &key, version_id.clone())];
     let access = DecidedWhenFound { bucket: bucket.clone(), rights, served_in: ServedIn::AnyRegion };
     let mut bucket = access.authorise(exchange, None).await?;
-    let found = bucket.find_object(&key, version_id.clone(), BodyRange::Nothing).await?;
+    let found = bucket.find_with(Symlinks::Keep, &key, version_id.clone(), BodyRange::Nothing).await?;
     let (version, meta) = (found.version(), &found.version().meta);
     let is_listed = version.last_modified() == listed.last_modified && version.facts.etag == listed.etag;
     if !is_listed || check_customer_key(meta.encryption.as_ref(), None).is_err() {

@@ -97,11 +97,12 @@ impl ReadConditions {
         }
     }
 
-    /// Evaluates the conditions for the source of a copy. Any unmet condition results in 412, never 304.
+    /// Evaluates the conditions for the source of a copy. Any unmet condition results in 412, but OSS has 304 too.
     pub fn evaluate_copy_source(&self, etag: &ETag, last_modified: UnixMillis) -> Result<(), S3Error> {
         self.evaluate(etag, last_modified).map_err(|unmet| {
             let (UnmetCondition::NotModified(condition) | UnmetCondition::Failed(condition)) = unmet;
-            failed(format!("x-amz-copy-source-{condition}"))
+            let error = failed(format!("x-amz-copy-source-{condition}"));
+            if matches!(unmet, UnmetCondition::NotModified(_)) { error.in_oss(S3ErrorCode::NotModified) } else { error }
         })
     }
 }

@@ -9,12 +9,13 @@ use super::{BodyKind, OperationName, S3Operation};
 use crate::address::CopySource;
 use crate::checksum::{ObjectChecksum, parse_checksum_algorithm};
 use crate::condition::{ReadConditions, read_precondition};
+use crate::dialect::Dialect;
 use crate::encryption::{CustomerKey, ShownEncryption};
 use crate::error::S3Error;
 use crate::header::{UserMetadata, read_standard_headers};
 use crate::lifecycle::RemovalNotice;
 use crate::response::checksum_fields::checksum_elements;
-use crate::response::{IntoResponse, Response};
+use crate::response::{InBothDialects, Response};
 use crate::tagging::TagSet;
 use crate::xml::XmlWriter;
 
@@ -31,6 +32,7 @@ pub struct CopyObject {
     /// Where the copy's headers and user metadata come from.
     pub metadata: CopyMetadata,
     pub tags: CopyTags,
+    pub onto_itself: SelfCopy,
     /// ACL, storage class, redirect, encryption and lock. These always come from the request, never from the source.
     pub settings: ObjectSettings,
     /// The customer's key (SSE-C) that decrypts the source.
@@ -39,6 +41,15 @@ pub struct CopyObject {
     pub checksum_algorithm: Option<ChecksumAlgorithm>,
     /// Conditions on the current version of the destination key (`If-Match`, `If-None-Match`).
     pub precondition: Precondition,
+}
+
+/// The meaning of a copy whose source and destination are the same key.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SelfCopy {
+    /// A copy like any other, which must change something.
+    Rewrites,
+    /// A change of the object's attributes. The ETag stays, and so does the kind: a symlink remains a link.
+    Updates,
 }
 
 impl S3Operation for CopyObject {
@@ -58,7 +69,16 @@ impl S3Operation for CopyObject {
     fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
         request.refuse_copy_range()?;
         let source = CopySource::parse(request.headers.bytes("x-amz-copy-source")?.unwrap_or_default())?;
-        let metadata = CopyMetadata::parse(request)?;
+        let onto_itself = match request.dialect() {
+            Dialect::S3 => SelfCopy::Rewrites,
+            Dialect::Oss => SelfCopy::Updates,
+        };
+        // An update needs no directive to set metadata.
+        let sets_metadata = onto_itself == SelfCopy::Updates
+            && (&source.bucket, &source.key) == (&bucket, &key)
+            && request.headers.all().keys().any(|name| name.as_str().starts_with(request.dialect().metadata_prefix()));
+        let directive = directive(request, "x-amz-metadata-directive")?.or_else(|| sets_metadata.then_some("REPLACE"));
+        let metadata = CopyMetadata::parse(request, directive)?;
         let settings = ObjectSettings::parse(request)?;
         let algorithm = request.headers.nonempty("x-amz-checksum-algorithm")?;
         let copy = Self {
@@ -68,6 +88,7 @@ impl S3Operation for CopyObject {
             source_conditions: ReadConditions::of_copy_source(request.headers)?,
             expected_source_owner: request.owner("x-amz-source-expected-bucket-owner")?,
             metadata,
+            onto_itself,
             tags: CopyTags::parse(request)?,
             settings,
             source_customer_key: CustomerKey::of_copy_source(request.headers)?,
@@ -123,8 +144,8 @@ pub enum CopyMetadata {
 }
 
 impl CopyMetadata {
-    fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
-        match request.headers.nonempty("x-amz-metadata-directive")? {
+    fn parse(request: RequestParameters<'_>, directive: Option<&str>) -> Result<Self, S3Error> {
+        match directive {
             None | Some("COPY") => Ok(Self::Copy),
             Some("REPLACE") => Ok(Self::Replace {
                 headers: read_standard_headers(request.headers.all()),
@@ -149,12 +170,19 @@ pub enum CopyTags {
 impl CopyTags {
     fn parse(request: RequestParameters<'_>) -> Result<Self, S3Error> {
         let name = "x-amz-tagging-directive";
-        match request.headers.nonempty(name)? {
+        match directive(request, name)? {
             None | Some("COPY") => Ok(Self::Copy),
             Some("REPLACE") => request.tags().map(Self::Replace),
             Some(other) => Err(S3Error::invalid_argument(name, other, "Unknown tagging directive.")),
         }
     }
+}
+
+/// Reads a directive in S3's spelling. The SDKs of OSS also write `Copy` and `Replace`.
+fn directive<'a>(request: RequestParameters<'a>, name: &'static str) -> Result<Option<&'a str>, S3Error> {
+    let Some(sent) = request.headers.nonempty(name)? else { return Ok(None) };
+    let known = ["COPY", "REPLACE"].into_iter().find(|known| known.eq_ignore_ascii_case(sent));
+    Ok(Some(known.filter(|_| request.dialect() == Dialect::Oss).unwrap_or(sent)))
 }
 
 /// Refuses a request that sends tags although it copies the source's tags. The sent tags would be lost.
@@ -170,6 +198,8 @@ fn refuse_unread_tags(tags: &CopyTags, request: RequestParameters<'_>) -> Result
 pub struct CopyObjectOutput {
     pub etag: ETag,
     pub last_modified: UnixMillis,
+    /// The CRC64-ECMA of the copied bytes, if it is known.
+    pub crc64: Option<u64>,
     pub checksum: Option<ObjectChecksum>,
     /// `None` in a bucket without versioning.
     pub version_id: Option<VersionId>,
@@ -181,14 +211,20 @@ pub struct CopyObjectOutput {
     pub expiration: Option<RemovalNotice>,
 }
 
-impl IntoResponse for CopyObjectOutput {
-    fn into_response(self) -> Response {
-        let mut xml = XmlWriter::new("CopyObjectResult");
+impl InBothDialects for CopyObjectOutput {
+    fn write(self, dialect: Dialect) -> Response {
+        let mut xml = XmlWriter::in_dialect("CopyObjectResult", dialect);
         xml.etag(&self.etag).value("LastModified", self.last_modified);
-        if let Some(checksum) = &self.checksum {
+        if let Some(checksum) = &self.checksum
+            && dialect == Dialect::S3
+        {
             checksum_elements(&mut xml, checksum);
         }
         let mut response = Response::document(xml);
+        if dialect == Dialect::Oss {
+            response.head.text("etag", &self.etag.quoted());
+            response.head.show_crc64(self.crc64);
+        }
         response.head.show_version(self.version_id);
         response.head.optional("x-amz-copy-source-version-id", self.source_version_id.map(|id| id.to_string()));
         response.head.show_encryption(self.encryption.as_ref());
@@ -210,6 +246,7 @@ mod tests {
         let copy = CopyObjectOutput {
             expiration: None,
             etag: ETag::new("e"),
+            crc64: None,
             last_modified: UnixMillis(0),
             checksum: Some(checksum_fields::example()),
             version_id: None,

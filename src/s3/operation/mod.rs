@@ -26,6 +26,7 @@ mod testing;
 
 // The table could generate these lines, but rustfmt skips files whose `mod` line comes from a macro.
 mod abort_multipart_upload;
+mod append_object;
 mod complete_multipart_upload;
 mod copy_object;
 mod create_bucket;
@@ -47,6 +48,7 @@ mod get_object_legal_hold;
 mod get_object_retention;
 mod get_object_tagging;
 mod get_part;
+mod get_symlink;
 mod head_bucket;
 mod head_object;
 mod list_buckets;
@@ -68,6 +70,7 @@ mod put_object_acl;
 mod put_object_legal_hold;
 mod put_object_retention;
 mod put_object_tagging;
+mod put_symlink;
 mod rename_object;
 mod restore_object;
 mod select_object_content;
@@ -104,7 +107,7 @@ macro_rules! with_operations {
                 GetObject, ObjectRead, RequestedBytes, ChecksumMode, IfRange, ResponseOverrides, GetObjectOutput
             },
             head_object::{HeadObject, HeadObjectOutput},
-            copy_object::{CopyObject, CopyMetadata, CopyTags, CopyObjectOutput},
+            copy_object::{CopyObject, CopyMetadata, CopyTags, SelfCopy, CopyObjectOutput},
             put_object::{PutObject, PutObjectOutput},
             post_object::{PostObject, PostObjectOutput},
             delete_object::{DeleteObject, DeleteObjectOutput},
@@ -112,6 +115,9 @@ macro_rules! with_operations {
                 DeleteObjects, DeleteTargets, DeleteEntry, DeleteTarget, DeleteObjectsOutput, DeleteResult,
                 DeleteOutcome
             },
+            append_object::{AppendObject, AppendObjectOutput},
+            put_symlink::{PutSymlink},
+            get_symlink::{GetSymlink, GetSymlinkOutput},
             rename_object::{RenameObject, RenameObjectOutput},
             get_object_attributes::{GetObjectAttributes, ObjectAttribute, GetObjectAttributesOutput, AttributesPart},
             // Multipart uploads

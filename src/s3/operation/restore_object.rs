@@ -1,20 +1,38 @@
 //! `RestoreObject`: `POST /b/k?restore`
 
+use cairn_types::s3::StorageClass;
 use cairn_types::{BucketName, ObjectKey, VersionId};
 use http::StatusCode;
 
 use super::arguments::{DocumentChecksums, ObjectTarget, RequestParameters};
 use super::routing::{GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::limits::CONFIGURATION_BODY_BYTES_MAX;
 use crate::response::{IntoResponse, Response};
+use crate::restore::RestoreRequest;
 
 /// Asks for a temporary copy of an archived version. The body says how long the copy stays.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RestoreObject {
     pub object: ObjectTarget,
     pub checksums: DocumentChecksums,
+    dialect: Dialect,
+}
+
+impl RestoreObject {
+    /// Verifies and reads the body.
+    pub fn request(&self, body: &[u8]) -> Result<RestoreRequest, S3Error> {
+        self.checksums.verify(body)?;
+        RestoreRequest::parse(body, self.dialect)
+    }
+
+    /// Returns whether a readable object of `class` counts as restored already. OSS's clients restore every object of
+    /// an archive class before they read it, and cannot know that its bytes have not moved.
+    pub fn accepts_unmoved(&self, class: StorageClass) -> bool {
+        self.dialect == Dialect::Oss && matches!(class, StorageClass::Glacier | StorageClass::DeepArchive)
+    }
 }
 
 impl S3Operation for RestoreObject {
@@ -28,7 +46,7 @@ impl S3Operation for RestoreObject {
 
     fn parse(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
         let object = ObjectTarget::parse(request, name)?;
-        Ok(Self { object, checksums: DocumentChecksums::parse(request)? })
+        Ok(Self { object, checksums: DocumentChecksums::parse(request)?, dialect: request.dialect() })
     }
 
     fn bucket(&self) -> Option<&BucketName> {

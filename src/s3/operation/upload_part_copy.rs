@@ -9,11 +9,12 @@ use super::{BodyKind, OperationName, S3Operation};
 use crate::address::CopySource;
 use crate::checksum::ChecksumValue;
 use crate::condition::ReadConditions;
+use crate::dialect::Dialect;
 use crate::encryption::{CustomerKey, RequestedEncryption, ShownEncryption};
 use crate::error::S3Error;
 use crate::range::{CopyRange, PartNumber};
 use crate::response::checksum_fields::part_checksum_element;
-use crate::response::{IntoResponse, Response};
+use crate::response::{InBothDialects, Response};
 use crate::xml::XmlWriter;
 
 /// Copies bytes of an existing object into a part of a multipart upload.
@@ -50,13 +51,17 @@ impl S3Operation for UploadPartCopy {
 
     fn parse(request: RequestParameters<'_>, ObjectName { bucket, key }: ObjectName) -> Result<Self, S3Error> {
         let range = request.headers.text("x-amz-copy-source-range")?;
+        let parse_range = match request.dialect() {
+            Dialect::S3 => CopyRange::parse,
+            Dialect::Oss => CopyRange::parse_open_ended,
+        };
         Ok(Self {
             bucket,
             key,
             part_number: PartNumber::parse(request.query.get("partNumber").unwrap_or(""))?,
             upload_id: request.upload_id(),
             source: CopySource::parse(request.headers.bytes("x-amz-copy-source")?.unwrap_or_default())?,
-            range: range.map(CopyRange::parse).transpose()?,
+            range: range.map(parse_range).transpose()?,
             source_conditions: ReadConditions::of_copy_source(request.headers)?,
             expected_source_owner: request.owner("x-amz-source-expected-bucket-owner")?,
             encryption: RequestedEncryption::of_headers(request.headers),
@@ -85,6 +90,8 @@ impl S3Operation for UploadPartCopy {
 pub struct UploadPartCopyOutput {
     pub etag: ETag,
     pub last_modified: UnixMillis,
+    /// The CRC64-ECMA of the copied bytes, if it is known.
+    pub crc64: Option<u64>,
     pub checksum: ChecksumValue,
     /// `None` if the source's bucket has no versioning.
     pub source_version_id: Option<VersionId>,
@@ -92,12 +99,16 @@ pub struct UploadPartCopyOutput {
     pub encryption: Option<ShownEncryption>,
 }
 
-impl IntoResponse for UploadPartCopyOutput {
-    fn into_response(self) -> Response {
-        let mut xml = XmlWriter::new("CopyPartResult");
+impl InBothDialects for UploadPartCopyOutput {
+    fn write(self, dialect: Dialect) -> Response {
+        let mut xml = XmlWriter::in_dialect("CopyPartResult", dialect);
         xml.etag(&self.etag).value("LastModified", self.last_modified);
-        part_checksum_element(&mut xml, Some(&self.checksum));
+        part_checksum_element(&mut xml, (dialect == Dialect::S3).then_some(&self.checksum));
         let mut response = Response::document(xml);
+        if dialect == Dialect::Oss {
+            response.head.text("etag", &self.etag.quoted());
+            response.head.show_crc64(self.crc64);
+        }
         response.head.optional("x-amz-copy-source-version-id", self.source_version_id.map(|id| id.to_string()));
         response.head.show_encryption(self.encryption.as_ref());
         response
@@ -116,6 +127,7 @@ mod tests {
     fn a_copied_part_returns_its_result_as_xml() {
         let part = UploadPartCopyOutput {
             etag: ETag::new("e"),
+            crc64: None,
             last_modified: UnixMillis(0),
             checksum: checksum_fields::example().value(),
             source_version_id: None,

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use cairn_types::s3::ETagKind;
 
 use crate::dialect::Dialect;
 use crate::error::S3Error;
@@ -70,7 +71,10 @@ pub(crate) fn write_object_headers(head: &mut ResponseHead, object: &ObjectFacts
 
 /// Returns the MD5 in base64, if the entity tag is one. That of an encrypted object can be another digest.
 fn content_md5(object: &ObjectFacts) -> Option<String> {
-    if object.object_type == ObjectType::Appendable || object.settings.encryption.is_some() {
+    if object.etag.kind != ETagKind::Md5
+        || object.object_type == ObjectType::Appendable
+        || object.settings.encryption.is_some()
+    {
         return None;
     }
     let mut digest = [0; 16];

@@ -18,9 +18,11 @@ from .deployment import Cluster, Server
 from .kept_events import keep_event_and_website
 from .kept_identities import IDENTITIES_FILE, keep_identities
 from .kept_migrations import keep_migrations
+from .oss_signing import oss_signer
 from .processes import run
+from .raw_http import send
 from .releases import format_of
-from .signing import sha256_hex
+from .signing import plain, sha256_hex
 from .tiers import add_tier, fill_bucket, objects_in, small_server, wait_for_counts
 from .vault import running_vault
 from .waiting import wait_until
@@ -82,6 +84,19 @@ def replicate(store):
     at = {"Bucket": "source", "Key": "replicated"}
     s3.put_object(**at, Body=LARGE, Tagging="a=b")
     wait_for_replica(store, at)
+
+
+def link_and_append(store: object) -> None:
+    """Stores an appendable version that has grown, and a symlink to it."""
+    s3 = store.s3()
+    s3.create_bucket(Bucket="kinds")
+    s3.put_bucket_versioning(Bucket="kinds", VersioningConfiguration={"Status": "Enabled"})
+    for request in (
+        plain("POST", "/kinds/log", store.host, [("append", None), ("position", "0")], body=LARGE),
+        plain("POST", "/kinds/log", store.host, [("append", None), ("position", str(len(LARGE)))], body=SMALL),
+        plain("PUT", "/kinds/link", store.host, [("symlink", None)], [("x-oss-symlink-target", "log")]),
+    ):
+        assert send(store.address, oss_signer(store).sign(request)).status == 200
 
 
 def protect_by_default(store):
@@ -291,6 +306,7 @@ def keep(store, tier, vault):
     fill(shrink(store).start().s3())
     replicate(store)
     protect_by_default(store)
+    link_and_append(store)
     set_quotas(store)
     meter(store)
     age(store, tier)

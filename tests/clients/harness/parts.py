@@ -41,6 +41,8 @@ CORE_SCENARIOS = {
     "test_migrate_job.py::test_the_commands_of_the_manual_move_a_bucket_between_two_servers",
     "test_console_first_visit.py",
     "test_oss_website.py::test_visitors_get_the_index_and_the_error_page_and_signers_get_the_api",
+    "test_oss_append.py::test_an_append_extends_the_current_version_and_keeps_its_id[server]",
+    "test_oss_symlinks.py::test_a_read_needs_the_rights_on_link_and_target[server]",
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
     "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
     "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",

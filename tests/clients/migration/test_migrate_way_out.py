@@ -14,6 +14,7 @@ from harness.errors import refused
 from harness.fault_proxy import download_of, is_listing, is_write
 from harness.foreign_stores import new_bucket, rclone
 from harness.migration import SECONDS, Migrate
+from harness.oss_clients import oss_bucket
 from harness.remote_route import RemoteRoute, disable_all, history, replicate, tag, tags, write
 from harness.waiting import wait_until
 
@@ -211,6 +212,19 @@ def test_locks_follow_and_a_migration_back_restores_ids_and_times(migrate, cairn
     restored = migrate.start(minio, route.copy)
     restored.finish()
     assert differences(contents_of(cairn, bucket), contents_of(cairn, restored.bucket)) == []
+
+
+def test_a_symlink_leaves_as_an_empty_object_and_comes_back_as_a_link(migrate, cairn, s3, minio):
+    bucket = new_bucket(cairn)
+    route = replicate(migrate, bucket, minio)
+    write(s3, bucket, "ü +/target", b"bytes")
+    oss_bucket(cairn, bucket).put_symlink("ü +/target", "link")
+    assert route.settled() == {"link": [b""], "ü +/target": [b"bytes"]}
+    assert route.differences("--deep") == {}
+    restored = migrate.start(minio, route.copy)
+    restored.finish()
+    read = oss_bucket(cairn, restored.bucket).get_object("link")
+    assert (read.object_type, read.read()) == ("Symlink", b"bytes")
 
 
 def test_versions_that_cannot_leave_are_set_aside_and_stop_no_other(migrate, cairn, s3, proxy):

@@ -3,6 +3,8 @@
 //!
 //! This saves a second lookup, and the decision is about exactly the version that is served.
 
+mod symlink;
+
 use std::ops::Deref;
 
 use cairn_catalog::query::BodyRange;
@@ -17,6 +19,7 @@ use cairn_types::s3::Permission;
 use cairn_types::{ObjectKey, VersionId};
 use futures::future::BoxFuture;
 
+pub(crate) use self::symlink::Symlinks;
 use super::{AuthorisedBucket, ObjectCheck, retry_on_change};
 use crate::access::missing_object::reveals_absence;
 use crate::access::right::{Right, RightTarget};
@@ -65,7 +68,11 @@ impl ObjectCheck for WhenFound {
 }
 
 /// A version that the caller has the rights for. Only the `find_` functions below make one.
-pub(crate) struct Admitted(OpenVersion);
+pub(crate) struct Admitted {
+    found: OpenVersion,
+    /// The symlink that has led to `found`.
+    link: Option<Box<OpenVersion>>,
+}
 
 /// A reply about an [`Admitted`] version. Only [`Admitted::reply`] makes one.
 pub(crate) struct AdmittedReply<T>(Reply<T>);
@@ -79,7 +86,7 @@ impl Admitted {
 
     /// Adds the data key of an encrypted version, so that its bytes and checksums can be read.
     pub(crate) fn with_key(self, key: Option<SealingKey>) -> Result<Self, S3Error> {
-        Ok(Self(self.0.unlocked(key).map_err(CallFailure::from)?))
+        Ok(Self { found: self.found.unlocked(key).map_err(CallFailure::from)?, link: self.link })
     }
 }
 
@@ -87,7 +94,7 @@ impl Deref for Admitted {
     type Target = OpenVersion;
 
     fn deref(&self) -> &OpenVersion {
-        &self.0
+        &self.found
     }
 }
 
@@ -98,7 +105,8 @@ impl<T> From<AdmittedReply<T>> for Reply<T> {
 }
 
 impl AuthorisedBucket<WhenFound> {
-    /// Finds a version that is not a delete marker, and checks the request's rights on that version.
+    /// Finds a version that is not a delete marker, and checks the request's rights on that version. Follows a
+    /// symlink.
     ///
     /// # Errors
     /// - `AccessDenied` if the caller lacks a right.
@@ -110,6 +118,30 @@ impl AuthorisedBucket<WhenFound> {
         version_id: Option<VersionId>,
         body: BodyRange,
     ) -> Result<Admitted, S3Error> {
+        self.find_with(Symlinks::Follow, key, version_id, body).await
+    }
+
+    /// Works like [`Self::find_object`], and lets the caller choose whether to follow a symlink.
+    pub(crate) async fn find_with(
+        &mut self,
+        symlinks: Symlinks,
+        key: &ObjectKey,
+        version_id: Option<VersionId>,
+        body: BodyRange,
+    ) -> Result<Admitted, S3Error> {
+        let found = self.open_and_check(key, version_id, body.clone()).await?;
+        match found.version().meta.symlink_target.clone() {
+            Some(target) if symlinks == Symlinks::Follow => self.follow(Box::new(found), target, body).await,
+            Some(_) | None => Ok(Admitted { found, link: None }),
+        }
+    }
+
+    async fn open_and_check(
+        &mut self,
+        key: &ObjectKey,
+        version_id: Option<VersionId>,
+        body: BodyRange,
+    ) -> Result<OpenVersion, S3Error> {
         // A repeated lookup can find another version, so forget the earlier one.
         self.object_check.checked_state = None;
         self.checked.clear();
@@ -118,7 +150,7 @@ impl AuthorisedBucket<WhenFound> {
                 self.check_version(found.version())?;
                 self.exchange.note_object_size(found.version().facts.size);
                 self.exchange.note_granted();
-                Ok(Admitted(found))
+                Ok(found)
             }
             Err(error) if reveals_absence(&error) => {
                 self.check_may_learn_absence(key)?;
@@ -129,9 +161,9 @@ impl AuthorisedBucket<WhenFound> {
         }
     }
 
-    /// Finds a version like [`Self::find_object`], for an operation that does not read the version's bytes.
+    /// Finds a version like [`Self::find_object`], without its bytes. Returns a symlink itself.
     pub(crate) async fn find_version(&mut self, object: &ObjectTarget) -> Result<Admitted, S3Error> {
-        self.find_object(&object.key, object.version_id.clone(), BodyRange::Nothing).await
+        self.find_with(Symlinks::Keep, &object.key, object.version_id.clone(), BodyRange::Nothing).await
     }
 
     /// Works like [`Self::find_version`], for an operation that needs the version's rows in the shard. A version that
@@ -144,7 +176,7 @@ impl AuthorisedBucket<WhenFound> {
         // A change names the latest version to the shard, so it needs the outdated copies above that version removed.
         let is_read = self.exchange.facts.parts.method.is_safe();
         loop {
-            let found = self.find_object(key, version_id.cloned(), BodyRange::Nothing).await?;
+            let found = self.find_with(Symlinks::Keep, key, version_id.cloned(), BodyRange::Nothing).await?;
             let is_stored = !found.is_foreign() && (is_read || version_id.is_some() || found.is_latest());
             if is_stored || !self.is_migrating() {
                 return Ok(found);
@@ -174,7 +206,7 @@ impl AuthorisedBucket<WhenFound> {
             Ok(found) => {
                 self.check_rights(&rights_on(self, Some(&found)), &TargetState::of(found.version()))?;
                 self.exchange.note_granted();
-                Ok(Admitted(found))
+                Ok(Admitted { found, link: None })
             }
             Err(error) if error.code == S3ErrorCode::NoSuchUpload => {
                 self.check_rights(&rights_on(self, None), &TargetState::Absent)?;

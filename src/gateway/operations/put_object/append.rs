@@ -1,22 +1,27 @@
-//! `PutObject` with `x-amz-write-offset-bytes`: appends bytes to an object.
+//! `PutObject` with `x-amz-write-offset-bytes`, and `AppendObject`: appends bytes to an object.
+
+mod rules;
 
 use bytes::Bytes;
 use cairn_catalog::query::BodyRange;
-use cairn_catalog::rows::{ObjectMeta, VersioningMode};
+use cairn_catalog::reply::Published;
+use cairn_catalog::rows::{ObjectMeta, VersionKind, VersionRow};
+use cairn_encryption::SealingKey;
 use cairn_imports::through::IfMissing;
-use cairn_model::buckets::Bucket;
 use cairn_model::encryption::{NewEncryption, check_same_encryption, shown_encryption};
-use cairn_objects::{AppendRequest, OpenVersion, PutRequest};
+use cairn_objects::{AppendRequest, Appended, ObjectError, OpenVersion, PutRequest};
 use cairn_policy::Acl;
+use cairn_s3::checksum::Md5Digest;
 use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::operation::{PutObject, PutObjectOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
-use cairn_types::s3::Precondition;
+use cairn_types::s3::{ETag, Precondition};
 use cairn_types::{ObjectKey, UnixMillis};
 
+pub(crate) use self::rules::AppendTo;
 use crate::access::{AuthorisedBucket, CheckedVersion};
-use crate::request::{BodyChecks, CallFailure, Exchange, Payload, StagedBody, bucket_has_versioning, object_lock_off};
+use crate::request::{BodyChecks, CallFailure, Exchange, Payload, StagedBody};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_rules::{admit, has_guards_format, stage_encrypted_copy};
 use crate::steps::encryption::{key_for_more_bytes, new_encryption, seal_for_object, seal_with_new_salt};
@@ -26,19 +31,22 @@ use crate::steps::preconditions::with_condition;
 use crate::steps::quota::{NewBytes, require_room};
 
 /// Appends the body to the object, and returns after the new bytes are durable and visible.
-pub(super) async fn append(
+pub(crate) async fn append(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
     put: PutObject,
+    to: AppendTo,
     offset: u64,
     payload: Payload<'_>,
 ) -> Result<PutObjectOutput, S3Error> {
-    bucket.check_configuration(|bucket| refuse_versions_and_locks(bucket, &put)).await?;
+    bucket.check_configuration(|bucket| to.check_bucket(bucket, &put)).await?;
     let acl = ResolvedAcl::of(exchange, &put.settings.acl).await?;
     let (headers, user_metadata) = (put.headers.clone(), put.user_metadata.clone());
     let mut meta = new_meta(bucket, &exchange.writer(), headers, user_metadata, put.tags.clone(), &put.settings);
-    let mut append = Append { exchange, key: &put.key, offset, acl, precondition: put.precondition.clone() };
+    let mut append =
+        Append { exchange, put: &put, key: &put.key, to, offset, acl, precondition: put.precondition.clone() };
     let mut existing = append.check(bucket, &mut meta).await?;
+    to.check_size(offset.saturating_add(payload.length().unwrap_or(0)))?;
     let encryption = encryption_after(exchange, bucket, &put.settings.encryption, existing.as_ref()).await?;
     let seal = match (&encryption, &existing) {
         (Some(stored), Some(_)) => Some(seal_with_new_salt(exchange, &stored.key, &stored.row)),
@@ -57,6 +65,11 @@ pub(super) async fn append(
         if existing.is_some() { NewBytes::Appended(&put.precondition) } else { NewBytes::Version(&put.precondition) };
     require_room(bucket, &put.key, new, payload.length()).await?;
     let StagedBody { staged, checksum } = payload.stage(exchange, bucket.pin(), &put.key, class, seal, checks).await?;
+    to.check_size(offset.saturating_add(staged.measured().size))?;
+    let staged = if to == AppendTo::Appendable { staged.appendable() } else { staged };
+    if let Some(found) = existing.take_if(|_| to == AppendTo::Appendable && staged.measured().size == 0) {
+        return append.unchanged(bucket, found, encryption.map(|encryption| encryption.key)).await;
+    }
 
     // The body has arrived and is verified, so a client's mistake can no longer leave the object changed.
     if let (Some(new), Some(plain)) = (&encryption, existing.as_ref().filter(|found| !is_encrypted(found))) {
@@ -81,7 +94,10 @@ pub(super) async fn append(
         request.decided = checked.for_shard();
         let attempt = async {
             bucket.prepare_change(&request.key, None, IfMissing::Proceeds).await?;
-            bucket.objects().append(&bucket.view(), request.clone(), &staged).await.map_err(CallFailure::from)
+            bucket.objects().append(&bucket.view(), request.clone(), &staged).await.map_err(|error| match error {
+                ObjectError::InvalidWriteOffset(size) => CallFailure::Final(to.wrong_offset(size)),
+                other => other.into(),
+            })
         };
         let failure = match attempt.await {
             Ok(appended) => break appended,
@@ -97,26 +113,16 @@ pub(super) async fn append(
         }
     };
 
-    // The checksum also covers the earlier bytes, and a few bytes can be recovered from their CRC. So show the checksum
-    // only if there are no earlier bytes, or if the caller may read the object.
-    let shows_checksum = offset == 0 || bucket.may_read_written(&request.key).await;
     let meta = existing.as_ref().map_or(&request.meta, |found| &found.version().meta);
-    let modified = UnixMillis(appended.version.order.time);
-    Ok(PutObjectOutput {
-        crc64: None,
-        etag: appended.facts.etag.clone(),
-        checksum: if shows_checksum { object_checksum(&appended.facts, None) } else { None },
-        version_id: bucket.shown_id(appended.version.id()),
-        encryption: shown_encryption(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),
-        object_size: Some(appended.facts.size),
-        expiration: bucket.configuration().expiration(put.key.as_str(), modified, appended.facts.size, meta),
-    })
+    Ok(append.output(bucket, &appended, meta).await)
 }
 
 /// The parts of the request that every attempt needs.
 struct Append<'a> {
     exchange: &'a Exchange,
+    put: &'a PutObject,
     key: &'a ObjectKey,
+    to: AppendTo,
     offset: u64,
     acl: ResolvedAcl,
     precondition: Precondition,
@@ -130,7 +136,18 @@ impl Append<'_> {
         bucket: &mut AuthorisedBucket,
         meta: &mut ObjectMeta,
     ) -> Result<Option<OpenVersion>, S3Error> {
-        let existing = find_existing(bucket, self.key, self.offset).await?;
+        let existing = match bucket.latest_version(self.key, BodyRange::Nothing).await {
+            Ok(found) => Some(found),
+            Err(error) if error.code == S3ErrorCode::NoSuchKey => None,
+            Err(error) => return Err(error),
+        };
+        // The lookup may have reloaded the bucket.
+        self.to.check_bucket(bucket.configuration(), self.put)?;
+        existing.iter().try_for_each(|found| self.to.check_version(found.version(), bucket.now()))?;
+        let size = existing.as_ref().map_or(0, OpenVersion::size);
+        if size != self.offset {
+            return Err(self.to.wrong_offset(size));
+        }
         self.acl.apply_to(bucket.access(), &self.exchange.writer(), meta)?;
         match &existing {
             None => admit(bucket, meta)?,
@@ -142,6 +159,43 @@ impl Append<'_> {
             }
         }
         Ok(existing)
+    }
+
+    /// Answers an append without bytes, which leaves `found` as it is.
+    async fn unchanged(
+        &self,
+        bucket: &mut AuthorisedBucket,
+        found: OpenVersion,
+        key: Option<SealingKey>,
+    ) -> Result<PutObjectOutput, S3Error> {
+        let found = found.unlocked(key).map_err(CallFailure::from)?;
+        let VersionRow { order, null, reserved_id, mut facts, meta, .. } = found.version().clone();
+        if !self.shows_digests(bucket).await {
+            // The stored ETag can be the MD5 of the earlier bytes.
+            facts.etag = ETag::new(Md5Digest::of(b"").to_hex());
+        }
+        let version = Published { order, null, reserved_id, ..Published::default() };
+        Ok(self.output(bucket, &Appended { version, facts }, &meta).await)
+    }
+
+    async fn output(&self, bucket: &mut AuthorisedBucket, whole: &Appended, meta: &ObjectMeta) -> PutObjectOutput {
+        let (facts, modified) = (&whole.facts, UnixMillis(whole.version.order.time));
+        let shows_digests = self.shows_digests(bucket).await;
+        PutObjectOutput {
+            etag: facts.etag.clone(),
+            checksum: object_checksum(facts, None).filter(|_| shows_digests),
+            crc64: facts.crc64_xz.filter(|_| shows_digests),
+            version_id: bucket.shown_id(whole.version.id()),
+            encryption: shown_encryption(meta.encryption.as_ref(), self.put.settings.encryption.customer_key()),
+            object_size: Some(facts.size),
+            expiration: bucket.configuration().expiration(self.key.as_str(), modified, facts.size, meta),
+        }
+    }
+
+    /// Returns whether the caller may see digests of the whole object. They also cover the earlier bytes, and a few
+    /// bytes can be recovered from their CRC.
+    async fn shows_digests(&self, bucket: &mut AuthorisedBucket) -> bool {
+        self.offset == 0 || bucket.may_read_written(self.key).await
     }
 
     /// Replaces the object with an encrypted copy of itself, if the request's condition holds.
@@ -157,6 +211,7 @@ impl Append<'_> {
             return Err(S3ErrorCode::ServiceUnavailable.into());
         }
         let staged = stage_encrypted_copy(bucket, self.key, &readable, encryption).await?;
+        let staged = if version.kind == VersionKind::Appendable { staged.appendable() } else { staged };
         let mut meta = ObjectMeta { encryption: Some(encryption.row.clone()), ..version.meta.clone() };
         admit(bucket, &mut meta)?;
         bucket.rely_on_exactly(self.key, version);
@@ -209,30 +264,6 @@ fn is_encrypted(found: &OpenVersion) -> bool {
 /// Returns the value that identifies the data key of an object; `None` if the object is missing or unencrypted.
 fn key_id_of(existing: Option<&OpenVersion>) -> Option<Bytes> {
     Some(existing?.version().meta.encryption.as_ref()?.encryption_id.clone())
-}
-
-/// Refuses an append in a bucket with versioning, and an append that asks for an object lock.
-fn refuse_versions_and_locks(bucket: &Bucket, put: &PutObject) -> Result<(), S3Error> {
-    if bucket.settings.versioning != VersioningMode::Off {
-        return Err(bucket_has_versioning());
-    }
-    if put.settings.lock.is_none() { Ok(()) } else { Err(object_lock_off()) }
-}
-
-/// Returns the object to append to, or `None` if the append creates it. Also rejects a wrong offset early, before the
-/// client sends the body.
-async fn find_existing(
-    bucket: &mut AuthorisedBucket,
-    key: &ObjectKey,
-    offset: u64,
-) -> Result<Option<OpenVersion>, S3Error> {
-    match bucket.latest_version(key, BodyRange::Nothing).await {
-        Ok(found) if found.size() != offset => Err(S3ErrorCode::InvalidWriteOffset.into()),
-        Ok(found) => Ok(Some(found)),
-        Err(error) if error.code == S3ErrorCode::NoSuchKey && offset == 0 => Ok(None),
-        Err(error) if error.code == S3ErrorCode::NoSuchKey => Err(S3ErrorCode::InvalidWriteOffset.into()),
-        Err(error) => Err(error),
-    }
 }
 
 /// Returns the name prefixes of the headers to hide from policy conditions.

@@ -1,0 +1,67 @@
+//! `PUT /bucket/key?symlink`: stores a link. A link is an empty object, so all rules for new objects apply.
+
+use bytes::Bytes;
+use cairn_catalog::format::OBJECT_KINDS_FORMAT;
+use cairn_objects::StageTarget;
+use cairn_s3::S3Error;
+use cairn_s3::checksum::Md5Digest;
+use cairn_s3::operation::{PutObjectOutput, PutSymlink};
+use cairn_types::s3::ETag;
+use futures::stream;
+
+use super::Serve;
+use super::put_object::{output, publish};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, StagedBody};
+use crate::steps::encryption::{new_encryption, seal_for_object};
+use crate::steps::format::require_format;
+use crate::steps::new_object::{Protection, SentChecksum, new_class};
+
+impl Serve for PutSymlink {
+    type Access = DecidedBeforeServing;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
+
+    fn access(&self) -> DecidedBeforeServing {
+        self.put.access()
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket,
+        _: Body<'_>,
+    ) -> Result<Reply<Self::Output>, S3Error> {
+        require_format(exchange, OBJECT_KINDS_FORMAT, "PutSymlink").await?;
+        loop {
+            match store_link(exchange, bucket, self.clone()).await {
+                Ok(output) => return Ok(output.into()),
+                Err(error) => bucket.prepare_restart(error).await?,
+            }
+        }
+    }
+}
+
+async fn store_link(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    link: PutSymlink,
+) -> Result<PutObjectOutput, S3Error> {
+    let PutSymlink { put, target } = link;
+    let protection = Protection::checked(exchange, bucket, &put.settings, SentChecksum::NoBody).await?;
+    let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
+    let place = StageTarget {
+        account: bucket.caller_account(),
+        bucket: bucket.pin(),
+        key: put.key.clone(),
+        class: new_class(bucket, &put.settings),
+        length: Some(0),
+        checksum: None,
+        seal: seal_for_object(encryption.as_ref()),
+    };
+    let staged = bucket.objects().stage(place, stream::empty::<Result<Bytes, S3Error>>()).await;
+    // Listings and the comparison of replicas tell links apart by this ETag.
+    let etag = ETag::new(Md5Digest::of(target.as_bytes()).to_hex());
+    let body = StagedBody { staged: staged.map_err(CallFailure::from)?.with_etag(etag), checksum: None };
+    let published = publish(bucket, put, &protection, encryption, &body, Some(target)).await?;
+    Ok(output(published, &body))
+}
