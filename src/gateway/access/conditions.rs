@@ -173,6 +173,7 @@ impl ConditionValues<'_> {
         match group {
             KeyGroup::Prefix if self.prefix.is_some() => Values::of(self.prefix),
             _ if !row.actions.contains(&self.action) => Values::Absent,
+            KeyGroup::MetadataDirective if row.replaces_metadata => Values::One("REPLACE".into()),
             KeyGroup::Creation => Values::of(row.creates_object.map(Value::Bool)),
             _ if row.of_request.contains(&group) => self.request_values(key),
             _ if row.of_upload.contains(&group) => self.upload_values(key),

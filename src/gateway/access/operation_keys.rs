@@ -9,12 +9,12 @@
 
 use cairn_policy::{Action, KeyGroup};
 use cairn_s3::acl::RequestedAcl;
-use cairn_s3::operation::Operation;
+use cairn_s3::operation::{CopyMetadata, Operation};
 
 use crate::request::OperationKeys;
 
 pub(crate) const NO_KEYS: OperationKeys =
-    OperationKeys { actions: &[], of_request: &[], of_upload: &[], creates_object: None };
+    OperationKeys { actions: &[], of_request: &[], of_upload: &[], creates_object: None, replaces_metadata: false };
 
 /// The actions that a write needs for the object and for its settings.
 const NEW_OBJECT: &[Action] = &[
@@ -51,19 +51,22 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         }
         Operation::AppendObject(_) => creates_object(&[Acl, Tags, Storage, Encryption]),
         Operation::PutSymlink(_) => creates_object(&[Acl, Tags, Storage, Encryption, IfNoneMatch]),
-        Operation::CopyObject(_) => creates_object(&[
-            Acl,
-            Tags,
-            Storage,
-            Retention,
-            LegalHold,
-            Encryption,
-            CustomerKey,
-            IfMatch,
-            IfNoneMatch,
-            CopySource,
-            MetadataDirective,
-        ]),
+        Operation::CopyObject(copy) => OperationKeys {
+            replaces_metadata: matches!(copy.metadata, CopyMetadata::Replace { .. }),
+            ..creates_object(&[
+                Acl,
+                Tags,
+                Storage,
+                Retention,
+                LegalHold,
+                Encryption,
+                CustomerKey,
+                IfMatch,
+                IfNoneMatch,
+                CopySource,
+                MetadataDirective,
+            ])
+        },
         // A rename presents the settings that the object keeps.
         Operation::RenameObject(_) => {
             creates_object(&[Acl, Tags, Storage, Encryption, CustomerKey, IfMatch, IfNoneMatch])

@@ -40,6 +40,8 @@ pub(crate) struct OperationKeys {
     pub(crate) of_upload: &'static [KeyGroup],
     /// The value of `s3:ObjectCreationOperation`.
     pub(crate) creates_object: Option<bool>,
+    /// Whether a copy replaces the metadata. OSS's copy onto itself can do so without a directive.
+    pub(crate) replaces_metadata: bool,
 }
 
 /// The settings of a multipart upload, in the form in which a request would send them.

@@ -61,6 +61,8 @@ fn new_bucket_action(statement: &Json) -> Option<&str> {
         matches!(
             action,
             Action::UpdateObjectEncryption
+                | Action::GetBucketInfo
+                | Action::GetBucketStat
                 | Action::ListenBucketNotification
                 | Action::GetBucketReferer
                 | Action::PutBucketReferer

@@ -84,6 +84,12 @@ fn every_action_on_buckets_and_objects_has_a_name_in_ram() {
 }
 
 #[test]
+fn an_action_on_live_channels_is_accepted_and_grants_nothing() {
+    let caller = allowed("oss:PostVodPlaylist", "*");
+    assert!(!may(&caller, Action::PutObject) && !may(&caller, Action::ListBucket));
+}
+
+#[test]
 fn a_part_of_a_right_never_grants_the_whole_and_always_denies_it() {
     let (part, whole) = ("oss:DeleteBucketLifecycle", Action::PutLifecycleConfiguration);
     assert!(!may(&allowed("oss:Delete*", "*"), whole));

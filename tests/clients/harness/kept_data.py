@@ -99,6 +99,17 @@ def link_and_append(store: object) -> None:
         assert send(store.address, oss_signer(store).sign(request)).status == 200
 
 
+def share_as_in_oss(store: object) -> None:
+    """Stores public ACLs of OSS and a RAM policy. A release that cannot read them closes the bucket."""
+    statement = {"Effect": "Deny", "Principal": ["*"], "Action": "oss:DeleteObject", "Resource": "acs:oss:*:*:*"}
+    for request in (
+        plain("PUT", "/shared/", store.host, [], [("x-oss-acl", "public-read")]),
+        plain("PUT", "/shared/open", store.host, [], [("x-oss-object-acl", "public-read-write")], SMALL),
+    ):
+        assert send(store.address, oss_signer(store).sign(request)).status == 200
+    store.s3().put_bucket_policy(Bucket="shared", Policy=json.dumps({"Version": "1", "Statement": [statement]}))
+
+
 def protect_by_default(store):
     """Stores versions that got a bucket's default encryption or retention after their bytes had arrived: an upload, a
     rename and, in a single server, replicas. Also stores an encrypted object with appended bytes."""
@@ -307,6 +318,7 @@ def keep(store, tier, vault):
     replicate(store)
     protect_by_default(store)
     link_and_append(store)
+    share_as_in_oss(store)
     set_quotas(store)
     meter(store)
     age(store, tier)

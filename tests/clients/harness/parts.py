@@ -41,6 +41,8 @@ CORE_SCENARIOS = {
     "test_migrate_job.py::test_the_commands_of_the_manual_move_a_bucket_between_two_servers",
     "test_console_first_visit.py",
     "test_oss_website.py::test_visitors_get_the_index_and_the_error_page_and_signers_get_the_api",
+    "test_oss_acl.py::test_an_application_creates_a_public_bucket[server]",
+    "test_oss_policy.py::test_roles_and_sessions_take_ram_policies[server]",
     "test_oss_append.py::test_an_append_extends_the_current_version_and_keeps_its_id[server]",
     "test_oss_symlinks.py::test_a_read_needs_the_rights_on_link_and_target[server]",
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",

@@ -65,6 +65,24 @@ def test_conditions_see_the_source_of_a_copy(s3, oss, bucket):
     assert [status_of(oss.copy_object, bucket, key, "copy") for key in ("open/a b+ä", "closed")] == [200, 403]
 
 
+def test_conditions_see_that_a_copy_onto_itself_replaces_metadata(s3, oss, bucket):
+    oss.put_object("key", b"text")
+    demand(s3, bucket, {"s3:x-amz-metadata-directive": "REPLACE"})
+    assert [status_of(oss.copy_object, bucket, "key", "key", headers) for headers in ({}, {"x-oss-meta-a": "1"})] == [
+        403,
+        200,
+    ]
+
+
+def test_an_append_cannot_call_a_public_object_private(s3, oss, bucket):
+    private = {"x-oss-object-acl": "private"}
+    oss.put_bucket_acl("public-read")
+    oss.append_object("public", 0, b"a")
+    oss.append_object("private", 0, b"a", private)
+    demand(s3, bucket, {"s3:x-amz-acl": "private"})
+    assert [status_of(oss.append_object, key, 1, b"b", private) for key in ("public", "private")] == [403, 200]
+
+
 def test_forbid_overwrite_counts_as_if_none_match_only_where_it_protects(s3, oss, bucket):
     def put(value):
         return status_of(oss.put_object, "key", b"text", headers={"x-oss-forbid-overwrite": value})

@@ -10,7 +10,7 @@ use cairn_encryption::SealingKey;
 use cairn_imports::through::IfMissing;
 use cairn_model::encryption::{NewEncryption, check_same_encryption, shown_encryption};
 use cairn_objects::{AppendRequest, Appended, ObjectError, OpenVersion, PutRequest};
-use cairn_policy::Acl;
+use cairn_policy::{Acl, BucketAccess};
 use cairn_s3::checksum::Md5Digest;
 use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::operation::{PutObject, PutObjectOutput};
@@ -154,7 +154,8 @@ impl Append<'_> {
             Some(found) => {
                 let stored = &found.version().meta;
                 // The first access check saw the attributes of the request, but the object keeps its own.
-                bucket.check_with_stored_tags(&stored.tags, ignored_headers(meta, stored)).await?;
+                let ignored = ignored_headers(bucket.access(), meta, stored);
+                bucket.check_with_stored_tags(&stored.tags, ignored).await?;
                 admit(bucket, &mut stored.clone())?;
             }
         }
@@ -270,9 +271,10 @@ fn key_id_of(existing: Option<&OpenVersion>) -> Option<Bytes> {
 ///
 /// An append keeps the stored ACL, storage class and redirect. A header that asks for another value has no effect, so
 /// it must not satisfy a condition. A header that asks for the stored value is accurate, and stays visible.
-fn ignored_headers(requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static str> {
+fn ignored_headers(bucket: &BucketAccess, requested: &ObjectMeta, stored: &ObjectMeta) -> Vec<&'static str> {
     let acl = |meta: &ObjectMeta| meta.acl.clone().unwrap_or_else(|| Acl::private(&meta.owner).encode());
-    let acl_differs = acl(requested) != acl(stored);
+    let inherits_public_acl = stored.acl.is_none() && bucket.inherited_acl().is_public();
+    let acl_differs = inherits_public_acl || acl(requested) != acl(stored);
     let headers = [
         (acl_differs, "x-amz-acl"),
         (acl_differs, "x-amz-grant-"),

@@ -56,6 +56,10 @@ const DETOURS: &[(&str, Action)] = &[
     ("oss:ListObjects", Action::ListenBucketNotification),
 ];
 
+/// Actions on live channels, which do not exist here. Policies for reading or writing a bucket often list them.
+const WITHOUT_EFFECT: &[&str] =
+    &["oss:GetVodPlaylist", "oss:ListLiveChannel", "oss:PostVodPlaylist", "oss:PublishRtmpStream"];
+
 /// Returns the actions that a statement covers.
 ///
 /// # Errors
@@ -69,7 +73,7 @@ pub(in crate::document) fn actions(
     let withholds = (effect == Effect::Deny) != is_negated;
     let texts = texts(name, json, Scalars::TextOnly)?;
     let (mut listed, mut replicating) = (ActionSet::default(), ActionSet::default());
-    for text in &texts {
+    for text in texts.iter().filter(|text| !WITHOUT_EFFECT.iter().any(|name| name.eq_ignore_ascii_case(text))) {
         let widest = withheld_by(text);
         if !is_action_text(text) || !widest.iter().any(|action| fits(action, attached)) {
             return Err(PolicyError::Action { text: text.clone() });
