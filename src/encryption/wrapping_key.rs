@@ -78,6 +78,11 @@ impl WrappingKey {
         opened.map(Zeroizing::new).map_err(|_| UnwrapError::Damaged)
     }
 
+    /// Returns the nonce in the result of [`WrappingKey::wrap`], without verifying anything.
+    pub fn nonce_of(wrapped: &[u8]) -> Option<[u8; WRAP_NONCE_BYTES]> {
+        wrapped.get(1 + KEY_ID_BYTES..)?.first_chunk().copied()
+    }
+
     /// Derives the cipher for one `context`. Each context has its own key, so it is harmless if two contexts happen to
     /// use the same nonce. The length of each piece of `context` is an input too, so that the pieces "ab", "c" give
     /// another key than "a", "bc".

@@ -61,4 +61,10 @@ impl Iam {
         };
         Ok(QueryOutput { api, action, result, request_id: call.request_id.to_owned() })
     }
+
+    /// Authorises and answers a call to Alibaba's STS. The result is a JSON object.
+    #[boxed]
+    pub async fn answer_alibaba(&self, action: &str, call: QueryCall<'_>) -> Result<serde_json::Value, S3Error> {
+        Box::pin(sts::alibaba::answer(self, action, call)).await
+    }
 }

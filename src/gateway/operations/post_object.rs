@@ -4,7 +4,6 @@
 use cairn_s3::S3Error;
 use cairn_s3::form::SuccessAction;
 use cairn_s3::operation::{PostObjectOutput, PutObject};
-use cairn_s3::response::IntoResponse;
 use cairn_types::AccountId;
 
 use super::Serve;
@@ -37,6 +36,6 @@ pub(crate) async fn serve_post(
     }
     let stored = store(exchange, &mut bucket, put, bytes).await?;
     let output = PostObjectOutput { success, bucket_url, bucket: bucket.name().clone(), key, stored };
-    let answer = Answer::from(output.into_response());
+    let answer = Answer::from(exchange.facts.head().respond(output));
     Ok(if is_charged { answer.charged() } else { answer })
 }

@@ -1,7 +1,8 @@
 //! Finds out who sent a request, and verifies the signature.
 
-use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, PostPolicyFields, Service, SignatureFacts};
+use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service, SignatureFacts};
 use cairn_s3::dialect::Dialect;
+use cairn_s3::form::FormFields;
 use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 
@@ -16,8 +17,7 @@ pub(super) struct Authenticated {
     pub(super) proof: BodyProof,
 }
 
-/// Verifies the signature in a request's headers or URL. Every authenticated [`Caller`] comes from here or from
-/// [`authenticate_form`].
+/// Verifies the signature in a request's headers or URL.
 pub(super) async fn authenticate(
     gateway: &Gateway,
     head: &RequestHead<'_>,
@@ -42,15 +42,12 @@ pub(super) async fn authenticate(
 }
 
 /// Verifies the signature in the fields of a posted form.
-pub(super) async fn authenticate_form(
-    gateway: &Gateway,
-    fields: &PostPolicyFields<'_>,
-) -> Result<Authenticated, S3Error> {
-    verify_claim(gateway, Claim::parse_post_policy(fields, &gateway.settings().auth)?).await
+pub(super) async fn authenticate_form(gateway: &Gateway, fields: &FormFields) -> Result<Authenticated, S3Error> {
+    verify_claim(gateway, Claim::parse_form(fields, &gateway.settings().auth, gateway.context().clock.wall())?).await
 }
 
-/// Verifies that the sender is who the request claims.
-async fn verify_claim(gateway: &Gateway, claim: Claim) -> Result<Authenticated, S3Error> {
+/// Verifies that the sender is who the request claims. Every authenticated [`Caller`] comes from here.
+pub(super) async fn verify_claim(gateway: &Gateway, claim: Claim) -> Result<Authenticated, S3Error> {
     let claim = match claim {
         Claim::Anonymous(claim) => {
             return Ok(Authenticated { caller: Caller::Anonymous, signature: None, proof: claim.into_body() });

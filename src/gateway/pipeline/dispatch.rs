@@ -7,11 +7,13 @@ use cairn_s3::address::request_host;
 use cairn_s3::auth::{AuthScheme, Service};
 use cairn_s3::limits::STS_BODY_BYTES_MAX;
 use cairn_s3::operation::{Operation, PostObject, PreflightRequest, S3Request, Sts};
+use cairn_s3::oss::rpc::is_rpc;
 use cairn_s3::payload::PayloadMode;
 use futures::future::BoxFuture;
 use http::Method;
 use sha2::{Digest, Sha256};
 
+use super::alibaba_sts::serve_alibaba_sts;
 use super::authenticate::{Authenticated, authenticate};
 use super::cross_origin::{claimed_namespace, unparsed_preflight};
 use super::form::serve_form;
@@ -157,6 +159,9 @@ impl Run for Sts {
             bytes_max: STS_BODY_BYTES_MAX,
         };
         let form = read_document(gateway, body, head.headers, plan).await?;
+        if is_rpc(&head, form.bytes()) {
+            return serve_alibaba_sts(incoming, form.bytes()).await;
+        }
         let body_sha256 = Sha256::digest(form.bytes()).into();
         let Authenticated { caller, signature, .. } =
             authenticate(gateway, &head, Service::Query { names: STS, body_sha256 }).await?;

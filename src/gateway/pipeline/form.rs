@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use cairn_http_server::http1::RequestBody;
 use cairn_s3::auth::{Claim, ClaimContext, Service};
+use cairn_s3::dialect::Dialect;
 use cairn_s3::form::{FormFields, PostPolicy, PostedObject};
 use cairn_s3::operation::{PostObject, PutObject, S3Operation};
 use cairn_s3::payload::BodyProof;
@@ -16,7 +17,7 @@ use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
 use super::authenticate::{Authenticated, authenticate_form};
-use super::incoming::IncomingRequest;
+use super::incoming::{BodySpelling, IncomingRequest};
 use crate::gateway::Gateway;
 use crate::limits::DOCUMENT_WAIT_MAX;
 use crate::operations::{PostedFile, serve_post};
@@ -31,23 +32,30 @@ pub(super) async fn serve_form(
     let gateway = incoming.arrival.gateway;
     check_form_head(gateway, &incoming.arrival.head())?;
     let mut room = gateway.documents().room_for(Sender::NotYetKnown);
-    let reading = FormFile::begin(body, &post.boundary, &mut room);
+    let reading = FormFile::begin(body, &post.boundary, &mut room, |fields| {
+        note_dialect(incoming, fields);
+    });
     let in_time = gateway.context().clock.within(DOCUMENT_WAIT_MAX, reading).await;
-    let (fields, mut file) = in_time.map_err(|_| S3Error::from(S3ErrorCode::RequestTimeout))??;
+    let (mut fields, mut file) = in_time.map_err(|_| S3Error::from(S3ErrorCode::RequestTimeout))??;
+    fields.dialect = note_dialect(incoming, &fields);
 
-    let Authenticated { caller, signature, .. } = authenticate_form(gateway, &fields.signature()).await?;
+    let Authenticated { caller, signature, .. } = authenticate_form(gateway, &fields).await?;
     incoming.report_caller(&caller);
     incoming.arrival.admit()?;
     if matches!(caller, Caller::Authenticated(_)) {
         file.note_authenticated();
     }
-    let policy = checked_policy(gateway, post, &fields)?;
+    let policy = checked_policy(gateway, post, &mut fields)?;
     let posted = PostedObject::parse(post.bucket.clone(), &fields)?;
     incoming.arrival.pace_upload(file.body()).await?;
     let mut exchange = Exchange { is_paying: posted.is_requester_paying, ..incoming.exchange(caller, signature) };
     note_key(&exchange, &posted.put);
     // For the access check, the form's fields replace the request's headers.
-    Arc::make_mut(&mut exchange.facts).overrides = ConditionOverrides {
+    let facts = Arc::make_mut(&mut exchange.facts);
+    if fields.dialect != facts.head().dialect {
+        Arc::make_mut(&mut facts.parts).extensions.insert(fields.dialect);
+    }
+    facts.overrides = ConditionOverrides {
         tags: Some(posted.put.tags.clone()),
         form: Some(posted.headers),
         ..ConditionOverrides::default()
@@ -63,6 +71,13 @@ pub(super) async fn serve_form(
         bytes: Payload::of_form(file.with_length_limit(policy)),
     };
     serve_post(&exchange, expected_owner, file).await
+}
+
+/// Returns the dialect of a form, and notes it for the answer. The fields take precedence over the request's head.
+fn note_dialect(incoming: &IncomingRequest<'_>, fields: &FormFields) -> Dialect {
+    let dialect = fields.own_dialect().unwrap_or_else(|| incoming.arrival.head().dialect);
+    incoming.arrival.body_spelling.get_or_init(|| BodySpelling::Form(dialect));
+    dialect
 }
 
 /// Gives the object key to the access log, which otherwise sees only the request's head.
@@ -95,9 +110,14 @@ fn check_form_head(gateway: &Gateway, head: &RequestHead<'_>) -> Result<(), S3Er
 
 /// Returns the form's policy, after checking that it allows all fields. The policy's signature was verified before, by
 /// `authenticate_form`.
-fn checked_policy(gateway: &Gateway, post: &PostObject, fields: &FormFields) -> Result<Option<PostPolicy>, S3Error> {
+fn checked_policy(
+    gateway: &Gateway,
+    post: &PostObject,
+    fields: &mut FormFields,
+) -> Result<Option<PostPolicy>, S3Error> {
     let Some(text) = fields.get("policy") else { return Ok(None) };
     let policy = PostPolicy::parse(text)?;
     policy.check(post.bucket.as_str(), fields, gateway.context().clock.wall())?;
+    policy.restrict_file_type(fields);
     Ok(Some(policy))
 }

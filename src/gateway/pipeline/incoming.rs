@@ -1,6 +1,6 @@
 //! A parsed request whose sender is not known yet, and the steps that authenticate and authorise it.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody};
@@ -8,6 +8,7 @@ use cairn_model::encryption::refuse_insecure;
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_s3::address::Namespace;
 use cairn_s3::auth::{Service, SignatureFacts};
+use cairn_s3::dialect::Dialect;
 use cairn_s3::operation::BodyKind;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::AccountId;
@@ -32,6 +33,14 @@ pub(super) struct Arrival<'a> {
     pub(super) request_id: RequestId,
     pub(super) caller_slot: &'a CallerSlot,
     pub(super) metering: &'a Metering,
+    pub(super) body_spelling: &'a OnceLock<BodySpelling>,
+}
+
+/// The spelling of a request that can be signed in its body. It decides the spelling of the answer.
+#[derive(Clone, Copy)]
+pub(super) enum BodySpelling {
+    Form(Dialect),
+    AlibabaSts,
 }
 
 impl<'a> Arrival<'a> {

@@ -20,6 +20,7 @@
 //!
 //! X5: neither signatures nor secrets are logged.
 
+mod alibaba_sts;
 mod authenticate;
 mod bucket_log;
 mod console;

@@ -2,7 +2,7 @@
 //! logs requests, and decides whether the connection stays open.
 
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use cairn_http_server::connections::UnauthenticatedSender;
 use cairn_http_server::entrance::Client;
@@ -11,6 +11,7 @@ use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
 use cairn_s3::dialect::Dialect;
 use cairn_s3::operation::{Operation, QueryApi, S3Request, sts_error_response};
+use cairn_s3::oss::rpc::rpc_error_response;
 use cairn_s3::response::ResponseHead;
 use cairn_s3::website::error_page;
 use cairn_s3::{RequestHead, S3Error};
@@ -24,7 +25,7 @@ use tracing::Instrument;
 use super::bucket_log::note_named_bucket;
 use super::cross_origin::{CorsLookup, add_default_headers, add_requested_vary};
 use super::dispatch::dispatch;
-use super::incoming::Arrival;
+use super::incoming::{Arrival, BodySpelling};
 use super::known_host::note_s3_host;
 use super::large_answer::{count_read, recipient};
 use super::metering::Metering;
@@ -90,7 +91,7 @@ pub(super) async fn answer_numbered(
         gateway.metrics().ignored(&request.ignored_headers);
     }
     let operation = parsed.as_ref().map_or(UNKNOWN, |request| reported_name(&request.operation, &parts));
-    let error_format = ErrorFormat::of(&parsed);
+    let mut error_format = ErrorFormat::of(&parsed);
     let report = responder.begin_report(&mut parts, operation);
     let parts = Arc::new(parts);
     let cors = CorsLookup::of(&gateway, &RequestHead::of(&parts), parsed.as_ref().ok());
@@ -108,6 +109,7 @@ pub(super) async fn answer_numbered(
         request_id: responder.request_id,
         caller_slot,
         metering: &metering,
+        body_spelling: &OnceLock::new(),
     };
     let served = {
         // Pinned here, so that the tracing wrappers on the next line do not copy this large future.
@@ -121,6 +123,11 @@ pub(super) async fn answer_numbered(
         other => other,
     };
 
+    match arrival.body_spelling.get() {
+        Some(BodySpelling::Form(dialect)) => responder.dialect = *dialect,
+        Some(BodySpelling::AlibabaSts) => error_format = ErrorFormat::AlibabaSts,
+        None => {}
+    }
     note_named_bucket(arrival, served.as_ref().err());
     if let Some(counter) = arrival.count(metering.outcome(served.as_ref().err())) {
         body.count_in(counter);
@@ -231,6 +238,9 @@ impl Responder<'_> {
                 ErrorFormat::Sts => {
                     sts_error_response(QueryApi::of(&parts.headers), error, self.request_id.as_str()).into()
                 }
+                ErrorFormat::AlibabaSts => {
+                    rpc_error_response(error, self.gateway.request_ids().ids(&self.request_id)).into()
+                }
                 ErrorFormat::Minio => minio_refusal(error),
                 ErrorFormat::Html => {
                     error_page(error, &parts.method, self.gateway.request_ids().ids(&self.request_id)).into()
@@ -283,6 +293,7 @@ impl Responder<'_> {
 pub(super) enum ErrorFormat {
     S3,
     Sts,
+    AlibabaSts,
     Minio,
     Html,
 }

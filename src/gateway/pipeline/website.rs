@@ -1,7 +1,7 @@
 //! The entry point for requests to the website port. Every caller is anonymous, and errors are HTML pages.
 
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use cairn_http_server::connections::UnauthenticatedSender;
 use cairn_http_server::entrance::Client;
@@ -64,6 +64,7 @@ pub(crate) async fn answer_visitor(
         request_id,
         caller_slot: report.caller_slot(),
         metering: &metering,
+        body_spelling: &OnceLock::new(),
     };
     let served = {
         let serving = pin!(dispatch(arrival, &head));

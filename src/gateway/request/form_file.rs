@@ -23,7 +23,8 @@ pub(crate) struct FormFile<'b> {
 
 impl<'b> FormFile<'b> {
     /// Reads the fields of a form. Bytes of the file that arrive together with the last field are kept for `poll_next`.
-    /// Reserves the memory for the fields in `room`.
+    /// Reserves the memory for the fields in `room`. If the form is malformed, `on_malformed` gets the fields before
+    /// the fault.
     ///
     /// # Errors
     /// Any error from reading or parsing the form; `SlowDown` if the memory budget is used up.
@@ -31,6 +32,7 @@ impl<'b> FormFile<'b> {
         body: &'b mut RequestBody,
         boundary: &FormBoundary,
         room: &mut DocumentRoom,
+        on_malformed: impl Fn(&FormFields),
     ) -> Result<(FormFields, Self), S3Error> {
         let mut decoder = FormDecoder::new(boundary);
         let mut pieces = Vec::new();
@@ -43,9 +45,10 @@ impl<'b> FormFile<'b> {
             match body.next().await {
                 Some(piece) => {
                     room.grow_to(body.bytes().min(FORM_FIELDS_BYTES_MAX as u64))?;
-                    decoder.push(piece?, &mut pieces)?;
+                    decoder.push(piece?, &mut pieces).inspect_err(|_| on_malformed(decoder.fields_so_far()))?;
                 }
                 None => {
+                    on_malformed(decoder.fields_so_far());
                     // The body ended before the file began. The decoder may know a more exact error.
                     decoder.finish()?;
                     return Err(S3ErrorCode::MalformedPOSTRequest.into());

@@ -1,5 +1,6 @@
 //! STS: issues temporary credentials. This file has the steps that all actions share.
 
+pub(crate) mod alibaba;
 mod directory;
 mod own_rights;
 mod roles;
@@ -7,7 +8,7 @@ mod roles;
 use cairn_catalog::format::IAM_FORMAT;
 use cairn_catalog::rows::AccountState;
 use cairn_model::admin::{AdminError, RoleName};
-use cairn_model::identity::{Identity, Source, Token};
+use cairn_model::identity::{Identity, KeyPrefix, Source, TemporaryCredentials, Token};
 use cairn_model::limits::{POLICIES_PER_USER_MAX, TOKEN_BYTES_MAX};
 use cairn_model::unfinished_upgrade;
 use cairn_policy::{IdentityPolicy, Principal, policy_characters};
@@ -54,13 +55,7 @@ pub(crate) async fn answer(iam: &Iam, call: QueryCall<'_>) -> Result<(&'static s
         (Ok("GetFederationToken"), _) => ("GetFederationToken", sts.get_federation_token().boxed()),
         (action, _) => return action.and_then(|_| Err(S3Error::not_implemented_operation())),
     };
-    if let Some(advice) = unfinished_upgrade(&iam.model, IAM_FORMAT).await.map_err(AdminError::from)? {
-        return Err(AdminError::NeedsUpgrade(format!("Temporary credentials need a finished upgrade. {advice}")).into());
-    }
-    let unknown = ["SerialNumber", "TokenCode", "SourceIdentity", "ProviderId"];
-    if let Some(name) = unknown.into_iter().find(|name| call.parameters.nonempty(name).is_some()) {
-        return Err(S3Error::not_implemented_parameter(name));
-    }
+    sts.check_issuing().await?;
     Ok((action, work.await?))
 }
 
@@ -71,7 +66,26 @@ fn caller_identity(principal: &Principal) -> XmlWriter {
     xml
 }
 
+fn expiration_of(token: &Token) -> String {
+    token.expires.to_string().replace(".000Z", "Z")
+}
+
 impl Sts<'_> {
+    /// Refuses a call for credentials during an upgrade, and one with a parameter that is not implemented.
+    async fn check_issuing(&self) -> Result<(), S3Error> {
+        let Self { iam, call } = *self;
+        if let Some(advice) = unfinished_upgrade(&iam.model, IAM_FORMAT).await.map_err(AdminError::from)? {
+            return Err(
+                AdminError::NeedsUpgrade(format!("Temporary credentials need a finished upgrade. {advice}")).into()
+            );
+        }
+        let unknown = ["SerialNumber", "TokenCode", "SourceIdentity", "ProviderId"];
+        if let Some(name) = unknown.into_iter().find(|name| call.parameters.nonempty(name).is_some()) {
+            return Err(S3Error::not_implemented_parameter(name));
+        }
+        Ok(())
+    }
+
     fn session_name(&self, parameter: &str, length_max: usize) -> Result<String, AdminError> {
         let name = self.call.parameters.required(parameter)?;
         if RoleName::parse(name).is_err() || !(2..=length_max).contains(&name.len()) {
@@ -82,8 +96,27 @@ impl Sts<'_> {
         Ok(name.to_owned())
     }
 
-    /// Completes `token` with the duration and the session policies of the call, and writes the credentials.
+    /// Seals `token`, and writes the credentials.
     async fn issue(&self, store: &Transaction, mut token: Token, lifetime: Lifetime) -> Answer {
+        let credentials = self.seal(store, &mut token, lifetime, KeyPrefix::Aws).await?;
+        let mut xml = XmlWriter::fragment();
+        xml.open("Credentials").text("AccessKeyId", &credentials.pair.access_key);
+        xml.text("SecretAccessKey", credentials.pair.secret.expose()).text("SessionToken", &credentials.token);
+        xml.text("Expiration", &expiration_of(&token)).close();
+        if !token.name.is_empty() {
+            xml.value("PackedPolicySize", credentials.token.len() * 100 / TOKEN_BYTES_MAX);
+        }
+        Ok(xml)
+    }
+
+    /// Completes `token` with the duration and the session policies of the call, and makes its credentials.
+    async fn seal(
+        &self,
+        store: &Transaction,
+        token: &mut Token,
+        lifetime: Lifetime,
+        prefix: KeyPrefix,
+    ) -> Result<TemporaryCredentials, S3Error> {
         if store.account.row.state == AccountState::Disabled {
             return Err(S3Error::with_message(S3ErrorCode::AccessDenied, "The account is disabled"));
         }
@@ -97,8 +130,8 @@ impl Sts<'_> {
         if let (Source::Key(_), Some(end)) = (&token.source, self.call.caller.and_then(Identity::key_expires)) {
             token.expires = token.expires.min(end);
         }
-        self.read_policies(store, &mut token).await?;
-        let credentials = self.iam.model.identities().issue(&token)?;
+        self.read_policies(store, token).await?;
+        let credentials = self.iam.model.identities().issue_with(prefix, token)?;
         tracing::info!(
             credential = credentials.pair.access_key,
             caller = self.call.caller.and_then(|caller| caller.principal().arn()),
@@ -106,14 +139,7 @@ impl Sts<'_> {
             source = ?token.source,
             "temporary credentials issued"
         );
-        let mut xml = XmlWriter::fragment();
-        xml.open("Credentials").text("AccessKeyId", &credentials.pair.access_key);
-        xml.text("SecretAccessKey", credentials.pair.secret.expose()).text("SessionToken", &credentials.token);
-        xml.text("Expiration", &token.expires.to_string().replace(".000Z", "Z")).close();
-        if !token.name.is_empty() {
-            xml.value("PackedPolicySize", credentials.token.len() * 100 / TOKEN_BYTES_MAX);
-        }
-        Ok(xml)
+        Ok(credentials)
     }
 
     async fn read_policies(&self, store: &Transaction, token: &mut Token) -> Result<(), S3Error> {

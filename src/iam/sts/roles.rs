@@ -4,6 +4,7 @@ use cairn_model::admin::AdminError;
 use cairn_model::identity::documents::DEFAULT_ROLE_KIND;
 use cairn_model::identity::{Permissions, RoleSource, Source, Token};
 use cairn_policy::{AccessedResource, Action, Issuer, Principal, SessionCaller};
+use cairn_s3::S3Error;
 
 use super::{Answer, Lifetime, Sts};
 use crate::call::{CallValues, denial};
@@ -31,10 +32,16 @@ pub fn session_name_of(shown: Option<&str>, unique: &str) -> String {
 
 impl Sts<'_> {
     pub(super) async fn assume_role(self) -> Answer {
-        let (caller, parameters) = (self.call.signer()?, self.call.parameters);
-        let Some(arn) = parameters.nonempty("RoleArn").filter(|arn| !arn.starts_with(NO_ROLE_PREFIX)) else {
+        let Some(arn) = self.call.parameters.nonempty("RoleArn").filter(|arn| !arn.starts_with(NO_ROLE_PREFIX)) else {
             return self.assume_own_rights().await;
         };
+        let (asked, seconds_max) = self.ask_for_role(arn).await?;
+        self.issue_for_role(asked, seconds_max).await
+    }
+
+    /// Checks that the caller may assume a role. Returns the session, and the most seconds that it may last.
+    pub(super) async fn ask_for_role(&self, arn: &str) -> Result<(AskedSession, u64), S3Error> {
+        let (caller, parameters) = (self.call.signer()?, self.call.parameters);
         if caller.is_service_account() {
             // The session would escape the service account's policy and expiry.
             return Err(AdminError::Denied("A service account cannot assume a role".to_owned()).into());
@@ -59,7 +66,7 @@ impl Sts<'_> {
         asked.require(caller.permissions(), Action::AssumeRole, values)?;
         let is_chained = matches!(caller.principal(), Principal::Session(_));
         let seconds_max = if is_chained { CHAINED_SECONDS_MAX } else { asked.role.row.role.session_seconds_max };
-        self.issue_for_role(asked, seconds_max).await
+        Ok((asked, seconds_max))
     }
 
     pub(super) async fn assume_role_with_web_identity(self) -> Answer {
@@ -105,28 +112,34 @@ impl Sts<'_> {
     }
 
     async fn issue_for_role(&self, asked: AskedSession, seconds_max: u64) -> Answer {
-        let AskedSession { store, role, token } = asked;
-        let issuer =
-            Issuer::Role { path: role.path().to_owned(), name: role.name.clone(), role_id: role.row.id.clone() };
-        let (id, account) = (store.account.id.clone(), store.account.row.account);
-        let session = Principal::Session(Box::new(SessionCaller { id, account, name: token.name.clone(), issuer }));
-        let source =
-            Source::Role(RoleSource { name: role.name, id: role.row.id, revocations: role.row.role.revocations });
+        let (store, token, session) = asked.into_session();
         let lifetime = Lifetime { default: SESSION_SECONDS_DEFAULT, max: seconds_max };
-        let mut xml = self.issue(&store, Token { source, ..token }, lifetime).await?;
+        let mut xml = self.issue(&store, token, lifetime).await?;
         xml.open("AssumedRoleUser").optional("Arn", session.arn().as_deref());
         xml.optional("AssumedRoleId", session.unique_id().as_deref()).close();
         Ok(xml)
     }
 }
 
-struct AskedSession {
+pub(super) struct AskedSession {
     store: Transaction,
     role: Holder,
     token: Token,
 }
 
 impl AskedSession {
+    /// Returns the role's account, the token with the role as its source, and the caller that the token stands for.
+    pub(super) fn into_session(self) -> (Transaction, Token, Principal) {
+        let Self { store, role, token } = self;
+        let issuer =
+            Issuer::Role { path: role.path().to_owned(), name: role.name.clone(), role_id: role.row.id.clone() };
+        let (id, account) = (store.account.id.clone(), store.account.row.account);
+        let session = Principal::Session(Box::new(SessionCaller { id, account, name: token.name.clone(), issuer }));
+        let source =
+            Source::Role(RoleSource { name: role.name, id: role.row.id, revocations: role.row.role.revocations });
+        (store, Token { source, ..token }, session)
+    }
+
     /// Checks that the caller may assume the role, and may tag the session if it has tags.
     fn require<'a>(
         &'a self,

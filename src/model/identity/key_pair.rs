@@ -5,6 +5,7 @@ use cairn_s3::auth::SecretKey;
 
 /// The prefix of every generated access key id.
 const ACCESS_KEY_PREFIX: &str = "CAIRN";
+pub(super) const ID_LETTERS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 /// An access key and its secret. Has no `Debug`, so that the secret is never logged.
 pub struct KeyPair {
@@ -31,5 +32,5 @@ pub fn draw(entropy: &Entropy, letters: &[u8], count: usize) -> String {
 
 /// Returns a unique id in the form of IAM, with `length` characters in all.
 pub fn draw_id(entropy: &Entropy, prefix: &str, length: usize) -> String {
-    format!("{prefix}{}", draw(entropy, b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", length - prefix.len()))
+    format!("{prefix}{}", draw(entropy, ID_LETTERS, length - prefix.len()))
 }

@@ -25,4 +25,4 @@ pub use chosen_pair::ChosenPair;
 pub use found::{Identity, path_of, user_principal};
 pub use key_pair::{KeyPair, draw, draw_id};
 pub use permissions::Permissions;
-pub use token::{DirectorySource, FirstCaller, KeySource, RoleSource, Source, TemporaryCredentials, Token};
+pub use token::{DirectorySource, FirstCaller, KeyPrefix, KeySource, RoleSource, Source, TemporaryCredentials, Token};

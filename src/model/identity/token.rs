@@ -7,20 +7,47 @@
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use cairn_encryption::WrappingKey;
+use cairn_encryption::{WRAP_NONCE_BYTES, WrappingKey};
 use cairn_policy::{ConditionKey, Fact, RequestContext, Value, Values};
 use cairn_runtime::Entropy;
 use cairn_s3::auth::SecretKey;
 use cairn_types::record::{Record, record, record_choice};
 use cairn_types::{CanonicalId, ClusterId, UnixMillis};
 
-use super::key_pair::{KeyPair, draw_id};
+use super::key_pair::{ID_LETTERS, KeyPair};
 use crate::ClusterKey;
 use crate::limits::TOKEN_BYTES_MAX;
 
 const VERSION: u8 = 1;
-/// The start of every temporary access key, as on AWS.
-pub(super) const TEMPORARY_PREFIX: &str = "ASIA";
+
+/// The start of a temporary access key. Keys of both kinds work in both dialects.
+#[derive(Clone, Copy)]
+pub enum KeyPrefix {
+    Aws,
+    Alibaba,
+}
+
+impl KeyPrefix {
+    const ALL: [Self; 2] = [Self::Aws, Self::Alibaba];
+
+    pub(super) fn is_temporary(access_key: &str) -> bool {
+        Self::ALL.into_iter().any(|prefix| access_key.starts_with(prefix.as_str()))
+    }
+
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Aws => "ASIA",
+            Self::Alibaba => "STS.",
+        }
+    }
+
+    /// Returns the access key that spells the last 80 bits of a token's nonce.
+    fn access_key(self, nonce: &[u8]) -> String {
+        let bits = nonce.iter().fold(0_u128, |bits, byte| (bits << 8) | u128::from(*byte));
+        let letters = (0..16).rev().map(|place| char::from(ID_LETTERS[((bits >> (5 * place)) % 32) as usize]));
+        self.as_str().chars().chain(letters).collect()
+    }
+}
 
 record! {
     /// A token with an unknown field is refused, because that field could be a restriction.
@@ -134,10 +161,10 @@ impl TokenKey {
     }
 
     /// Returns `None` if the token would be longer than [`TOKEN_BYTES_MAX`].
-    pub(super) fn seal(&self, entropy: &Entropy, token: &Token) -> Option<TemporaryCredentials> {
-        let access_key = draw_id(entropy, TEMPORARY_PREFIX, 20);
-        let sealed =
-            self.key.wrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], entropy.bytes(), &token.encode());
+    pub(super) fn seal(&self, entropy: &Entropy, prefix: KeyPrefix, token: &Token) -> Option<TemporaryCredentials> {
+        let nonce: [u8; WRAP_NONCE_BYTES] = entropy.bytes();
+        let access_key = prefix.access_key(&nonce);
+        let sealed = self.key.wrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], nonce, &token.encode());
         let token = BASE64_URL_SAFE_NO_PAD.encode([&[VERSION], &sealed[..]].concat());
         let pair = KeyPair { access_key, secret: self.secret(&sealed) };
         (token.len() <= TOKEN_BYTES_MAX).then_some(TemporaryCredentials { pair, token })
@@ -148,6 +175,12 @@ impl TokenKey {
         let sealed = bytes.strip_prefix(&[VERSION])?;
         let record = self.key.unwrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], sealed).ok()?;
         Some((Token::decode(Bytes::copy_from_slice(&record)).ok()?, self.secret(sealed)))
+    }
+
+    /// Returns the access key of a token that this cluster has sealed, and `None` for any other text.
+    pub(super) fn access_key_of(&self, text: &str) -> Option<String> {
+        let nonce = WrappingKey::nonce_of(BASE64_URL_SAFE_NO_PAD.decode(text).ok()?.get(1..)?)?;
+        KeyPrefix::ALL.into_iter().map(|prefix| prefix.access_key(&nonce)).find(|key| self.open(key, text).is_some())
     }
 
     fn secret(&self, sealed: &[u8]) -> SecretKey {

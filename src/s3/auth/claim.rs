@@ -14,6 +14,7 @@ use super::{
 };
 use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
+use crate::form::FormFields;
 use crate::head::RequestHead;
 use crate::payload::{BodyProof, PayloadMode};
 
@@ -70,7 +71,15 @@ impl Claim {
         signed.map(Self::Signed)
     }
 
-    /// Reads the credentials of a form upload, whose signature covers only the form's policy.
+    /// Reads the credentials of a form in the dialect of its fields.
+    pub fn parse_form(fields: &FormFields, settings: &AuthSettings, now: UnixMillis) -> Result<Self, S3Error> {
+        match fields.dialect {
+            Dialect::S3 => Self::parse_post_policy(&fields.signature(), settings),
+            Dialect::Oss => oss::parse_form(fields, settings, now),
+        }
+    }
+
+    /// Reads the credentials of an S3 form, whose signature covers only the form's policy.
     ///
     /// # Errors
     ///

@@ -50,6 +50,7 @@ pub use chunk_chain::ChunkChain;
 pub use claim::{AnonymousClaim, AuthScheme, Claim, SignatureFacts, SignedClaim, Verified};
 pub use encoding::{uri_encode, uri_encode_path};
 pub use mechanism::{claimed_access_key, claimed_session_token};
+pub use oss::RpcClaim;
 pub use post_policy::PostPolicyFields;
 pub use secret::{SecretKey, SigningKey, SigningKeyCache};
 

@@ -97,7 +97,7 @@ fn claim(
     }
 }
 
-fn required<'a>(value: Option<&'a str>, name: &'static str) -> Result<&'a str, S3Error> {
+pub(super) fn required<'a>(value: Option<&'a str>, name: &'static str) -> Result<&'a str, S3Error> {
     value.filter(|value| !value.is_empty()).ok_or_else(|| {
         let words = format!("Bucket POST must contain a field named '{name}'.");
         S3Error::with_message(S3ErrorCode::InvalidArgument, words).element("ArgumentName", name)

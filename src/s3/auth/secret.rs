@@ -74,7 +74,7 @@ pub(crate) fn equal_in_constant_time(left: &[u8], right: &[u8]) -> bool {
     left.ct_eq(right).into()
 }
 
-fn keyed(key: &[u8], message: &[u8]) -> [u8; 32] {
+pub(super) fn keyed(key: &[u8], message: &[u8]) -> [u8; 32] {
     let mut mac = mac(key);
     mac.update(message);
     mac.finalize().into_bytes().into()

@@ -79,6 +79,7 @@ fn oss_code(code: S3ErrorCode) -> S3ErrorCode {
         S3ErrorCode::InvalidToken => S3ErrorCode::InvalidSecurityToken,
         S3ErrorCode::KeyTooLongError => S3ErrorCode::InvalidObjectName,
         S3ErrorCode::MalformedPolicy => S3ErrorCode::InvalidPolicyDocument,
+        S3ErrorCode::MaxPostPreDataLengthExceededError => S3ErrorCode::FieldItemTooLong,
         S3ErrorCode::NoSuchLifecycleConfiguration => S3ErrorCode::NoSuchLifecycle,
         S3ErrorCode::ReplicationConfigurationNotFoundError => S3ErrorCode::NoSuchReplicationConfiguration,
         S3ErrorCode::ServerSideEncryptionConfigurationNotFoundError => S3ErrorCode::NoSuchServerSideEncryptionRule,

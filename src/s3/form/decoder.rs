@@ -93,6 +93,11 @@ impl FormDecoder {
         }
     }
 
+    /// Returns the fields that have arrived, even after an error.
+    pub fn fields_so_far(&self) -> &FormFields {
+        &self.fields
+    }
+
     /// Returns the number of file bytes so far.
     pub fn file_bytes(&self) -> u64 {
         self.file_bytes
@@ -194,6 +199,7 @@ impl FormDecoder {
                     let head = PartHead::parse(&content)?;
                     if head.name == "file" {
                         self.fields.set_file_name(head.file_name);
+                        self.fields.file_type = head.content_type;
                         return Ok(Some(pending.split().freeze()));
                     }
                     Piece::Value(head.name)

@@ -6,6 +6,7 @@ use cairn_types::KEY_BYTES_MAX;
 
 use crate::address::key_too_long;
 use crate::auth::PostPolicyFields;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 
 /// Placeholder for the file's name in the object key.
@@ -18,6 +19,10 @@ pub struct FormFields {
     pairs: Vec<(String, String)>,
     /// The file's name, without folders.
     file_name: String,
+    /// The `Content-Type` of the file's part. Only OSS reads it.
+    pub(super) file_type: Option<String>,
+    /// The dialect in which the fields are read. The gateway sets it once all fields have arrived.
+    pub dialect: Dialect,
 }
 
 impl fmt::Debug for FormFields {
@@ -53,6 +58,10 @@ impl FormFields {
     /// Returns the value of a field. `name` must be in lower case.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
+
+    pub(crate) fn has_any(&self, names: &[&str]) -> bool {
+        self.iter().any(|(name, _)| names.contains(&name))
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {

@@ -21,6 +21,7 @@
 
 mod decoder;
 mod fields;
+mod oss;
 mod part;
 mod policy;
 mod posted_object;

@@ -45,23 +45,26 @@ fn is_boundary_character(byte: u8) -> bool {
     matches!(byte, b' '..=b'~') && byte != b'"'
 }
 
-/// The parameters in the `Content-Disposition` header of a part.
+/// The parameters in the `Content-Disposition` header of a part, and its type.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct PartHead {
     /// The field's name in lower case, because S3 ignores the case of these names.
     pub(super) name: String,
     pub(super) file_name: Option<String>,
+    pub(super) content_type: Option<String>,
 }
 
 impl PartHead {
     /// Reads the lines between a boundary and the next empty line.
     pub(super) fn parse(text: &[u8]) -> Result<Self, S3Error> {
         let text = std::str::from_utf8(text).map_err(|_| malformed())?;
-        let disposition = text.split("\r\n").find_map(|line| {
-            let (name, value) = line.split_once(':')?;
-            name.trim().eq_ignore_ascii_case("content-disposition").then_some(value)
-        });
-        let kind = disposition.and_then(|value| value.trim().split_at_checked("form-data".len()));
+        let header = |wanted: &str| {
+            text.split("\r\n").find_map(|line| {
+                let (name, value) = line.split_once(':')?;
+                name.trim().eq_ignore_ascii_case(wanted).then_some(value)
+            })
+        };
+        let kind = header("content-disposition").and_then(|value| value.trim().split_at_checked("form-data".len()));
         let (_, rest) = kind.filter(|(kind, _)| kind.eq_ignore_ascii_case("form-data")).ok_or_else(malformed)?;
         let (mut name, mut file_name) = (None, None);
         let mut rest = rest.trim_start();
@@ -76,7 +79,7 @@ impl PartHead {
             rest = after;
         }
         let name = name.filter(|name| !name.is_empty() && rest.is_empty()).ok_or_else(malformed)?;
-        Ok(Self { name: name.to_ascii_lowercase(), file_name })
+        Ok(Self { name: name.to_ascii_lowercase(), file_name, content_type: header("content-type").map(str::to_owned) })
     }
 }
 

@@ -7,6 +7,8 @@ use cairn_types::UnixMillis;
 use serde_json::Value;
 
 use super::FormFields;
+use super::oss::has_lasting_effect;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::parse_iso_date;
 use crate::limits::POST_CONDITIONS_MAX;
@@ -31,6 +33,9 @@ struct Condition {
 enum Test {
     Equals(String),
     StartsWith(String),
+    /// Only OSS has the tests with a list.
+    In(Vec<String>),
+    NotIn(Vec<String>),
 }
 
 impl PostPolicy {
@@ -67,6 +72,10 @@ impl PostPolicy {
     ///
     /// `AccessDenied` for an expired policy, for a condition that is not met, and for a field without a condition.
     pub fn check(&self, bucket: &str, fields: &FormFields, now: UnixMillis) -> Result<(), S3Error> {
+        let has_list = |condition: &Condition| matches!(condition.test, Test::In(_) | Test::NotIn(_));
+        if fields.dialect == Dialect::S3 && self.conditions.iter().any(has_list) {
+            return Err(invalid_condition());
+        }
         if now > self.expiration {
             return Err(denied("Invalid according to Policy: Policy expired.".to_owned()));
         }
@@ -74,6 +83,7 @@ impl PostPolicy {
         let value_of = |name: &str| match name {
             "bucket" => Some(bucket),
             "key" => Some(key.as_str()),
+            "content-type" | "x-oss-content-type" if fields.dialect == Dialect::Oss => fields.oss_content_type(),
             other => fields.get(other),
         };
         for condition in &self.conditions {
@@ -82,12 +92,35 @@ impl PostPolicy {
                 return Err(denied(message));
             }
         }
-        let is_covered = |name: &str| self.conditions.iter().any(|condition| condition.field == name);
+        let may_be_of_s3 = self.may_be_of_s3(fields);
+        let needs_condition = |name: &str| match fields.dialect {
+            Dialect::S3 => !is_exempt(name),
+            Dialect::Oss => may_be_of_s3 && has_lasting_effect(name),
+        };
         let names = fields.iter().map(|(name, _)| name).chain(["bucket"]);
-        match names.into_iter().find(|name| !is_exempt(name) && !is_covered(name)) {
+        match names.into_iter().find(|name| needs_condition(name) && !self.covers(name)) {
             Some(name) => Err(denied(format!("Invalid according to Policy: Extra input fields: {name}"))),
             None => Ok(()),
         }
+    }
+
+    /// Forgets the type that the browser has sent with the file, if the signer may have forbidden to choose a type.
+    pub fn restrict_file_type(&self, fields: &mut FormFields) {
+        if self.may_be_of_s3(fields) && !self.covers("content-type") && !self.covers("x-oss-content-type") {
+            fields.file_type = None;
+        }
+    }
+
+    /// Returns whether the policy of an OSS form may have been signed for an S3 form.
+    ///
+    /// OSS allows fields without a condition, and S3 forbids them. But OSS's V1 and S3's version 2 sign a policy alike,
+    /// so the holder of an S3 form could rename one field and add an ACL. Every policy of S3 names bucket and key.
+    fn may_be_of_s3(&self, fields: &FormFields) -> bool {
+        fields.get("signature").is_some() && self.covers("bucket") && self.covers("key")
+    }
+
+    fn covers(&self, name: &str) -> bool {
+        self.conditions.iter().any(|condition| condition.field == name)
     }
 
     /// Checks the length of the file. While the file is still arriving (`is_complete` is false), only the upper limit
@@ -134,10 +167,15 @@ impl PostPolicy {
             return Ok(());
         }
         let field = first.as_str().and_then(|field| field.strip_prefix('$')).ok_or_else(invalid_condition)?;
-        let value = second.as_str().ok_or_else(invalid_condition)?.to_owned();
+        let text = |value: &Value| value.as_str().map(str::to_owned).ok_or_else(invalid_condition);
+        let list = || -> Result<Vec<String>, S3Error> {
+            second.as_array().ok_or_else(invalid_condition)?.iter().map(text).collect()
+        };
         let test = match operator.as_str() {
-            "eq" => Test::Equals(value),
-            "starts-with" => Test::StartsWith(value),
+            "eq" => Test::Equals(text(second)?),
+            "starts-with" => Test::StartsWith(text(second)?),
+            "in" => Test::In(list()?),
+            "not-in" => Test::NotIn(list()?),
             _ => return Err(invalid_condition()),
         };
         self.conditions.push(Condition { field: field.to_ascii_lowercase(), test });
@@ -154,6 +192,9 @@ impl Condition {
                 value.split(',').all(|each| each.trim().starts_with(start.as_str()))
             }
             Test::StartsWith(start) => value.starts_with(start.as_str()),
+            Test::In(list) => list.iter().any(|listed| listed == value),
+            // The spaces around a value are not stored, so they must not hide it.
+            Test::NotIn(list) => !list.iter().any(|listed| listed.trim() == value.trim()),
         }
     }
 
@@ -161,6 +202,8 @@ impl Condition {
         let (operator, wanted) = match &self.test {
             Test::Equals(wanted) => ("eq", wanted),
             Test::StartsWith(wanted) => ("starts-with", wanted),
+            Test::In(list) => return format!("[\"in\", \"${}\", {list:?}]", self.field),
+            Test::NotIn(list) => return format!("[\"not-in\", \"${}\", {list:?}]", self.field),
         };
         format!("[\"{operator}\", \"${}\", \"{wanted}\"]", self.field)
     }

@@ -4,8 +4,10 @@ use cairn_types::{AccountId, BucketName};
 use http::HeaderMap;
 use http::header::{HeaderName, HeaderValue};
 
+use super::oss::is_oss_header;
 use super::{FormFields, SuccessAction};
 use crate::address::parse_key;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::OPTIONAL_SPACE;
 use crate::operation::PutObject;
@@ -26,7 +28,7 @@ pub struct PostedObject {
 }
 
 /// Fields that become headers of the object.
-const HEADERS: [&str; 7] = [
+pub(super) const HEADERS: [&str; 7] = [
     "cache-control",
     "content-disposition",
     "content-encoding",
@@ -47,6 +49,7 @@ impl PostedObject {
     /// `InvalidArgument` for a missing object key and for a value that is invalid in an HTTP header; otherwise the
     /// errors of a `PUT` with these headers, such as `NotImplemented`.
     pub fn parse(bucket: BucketName, fields: &FormFields) -> Result<Self, S3Error> {
+        fields.refuse_foreign()?;
         let key = parse_key(fields.key()?.into_bytes())?;
         let headers = headers_of(fields)?;
         let tagging = fields.get("tagging").filter(|text| !text.is_empty());
@@ -54,8 +57,9 @@ impl PostedObject {
             return Err(repeated_header("x-amz-tagging"));
         }
         let tags = tagging.map(|text| TagSet::parse_document(TagHolder::Object, text.as_bytes()));
-        let (put, expected_bucket_owner) = PutObject::of_form(bucket, key, &headers, tags.transpose()?)?;
-        let payer = fields.get("x-amz-request-payer").map(str::trim);
+        let (put, expected_bucket_owner) =
+            PutObject::of_form(fields.dialect, bucket, key, &headers, tags.transpose()?)?;
+        let payer = fields.get(fields.dialect.header("x-amz-request-payer")).map(str::trim);
         Ok(Self {
             put,
             success: SuccessAction::of_fields(fields),
@@ -68,11 +72,16 @@ impl PostedObject {
 
 fn headers_of(fields: &FormFields) -> Result<HeaderMap, S3Error> {
     let mut headers = HeaderMap::new();
-    for (name, text) in fields.iter() {
+    let content_type = match fields.dialect {
+        Dialect::S3 => fields.get("content-type"),
+        Dialect::Oss => fields.oss_content_type(),
+    };
+    let others = fields.iter().filter(|(name, _)| *name != "content-type");
+    for (name, text) in others.chain(content_type.map(|text| ("content-type", text))) {
         let header = match name {
             "acl" => "x-amz-acl",
             _ if AUTHENTICATION_FIELDS.contains(&name) => continue,
-            _ if HEADERS.contains(&name) || name.starts_with("x-amz-") => name,
+            _ if HEADERS.contains(&name) || name.starts_with("x-amz-") || is_oss_header(name) => name,
             // Skip all other fields. Web pages may send such fields for their own use; `PostPolicy::check` decides
             // whether they are allowed.
             _ => continue,

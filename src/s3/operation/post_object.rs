@@ -7,6 +7,7 @@ use super::arguments::{DocumentChecksums, RequestParameters};
 use super::routing::{GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, PutObjectOutput, S3Operation};
 use crate::address::encode_key;
+use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::form::{CreatedObject, FormBoundary, SuccessAction};
 use crate::response::{IntoResponse, Response};
@@ -74,11 +75,22 @@ pub struct PostObjectOutput {
 
 impl IntoResponse for PostObjectOutput {
     fn into_response(self) -> Response {
+        self.respond(Dialect::S3)
+    }
+
+    fn into_oss_response(mut self) -> Response {
+        self.stored.etag.text.make_ascii_uppercase();
+        self.respond(Dialect::Oss)
+    }
+}
+
+impl PostObjectOutput {
+    fn respond(self, dialect: Dialect) -> Response {
         let (bucket, key) = (self.bucket.as_str(), self.key.as_str());
         let location = format!("{}/{}", self.bucket_url.trim_end_matches('/'), encode_key(key));
         let created = CreatedObject { location: &location, bucket, key, etag: &self.stored.etag };
         let mut response = self.success.into_response(&created);
-        for (name, value) in &self.stored.into_response().head.headers {
+        for (name, value) in &dialect.respond(self.stored).head.headers {
             response.head.headers.entry(name).or_insert_with(|| value.clone());
         }
         response

@@ -105,12 +105,13 @@ impl PutObject {
     /// Reads the fields of a posted form as if they were headers. `tags` come from the form's `tagging` field. Also
     /// returns the account that must own the bucket, if the form names one.
     pub(crate) fn of_form(
+        dialect: Dialect,
         bucket: BucketName,
         key: ObjectKey,
         fields: &HeaderMap,
         tags: Option<TagSet>,
     ) -> Result<(Self, Option<AccountId>), S3Error> {
-        let query = Query::default();
+        let query = Query::parse_in(dialect, None)?;
         let headers = RequestHeaders::new(fields, &query)?;
         check_header_names(&headers)?;
         let request = RequestParameters { query: &query, headers: &headers };

@@ -9,4 +9,5 @@ pub(crate) mod object_headers;
 pub mod overwrite;
 pub mod replication;
 pub(crate) mod request;
+pub mod rpc;
 mod settings;

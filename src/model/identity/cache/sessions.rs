@@ -7,7 +7,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use super::super::found::Session;
 use super::super::lookup::{LookupError, SessionSource, Subject};
 use super::super::permissions::compile;
-use super::super::token::{FirstCaller, TEMPORARY_PREFIX, TemporaryCredentials, Token};
+use super::super::token::{FirstCaller, KeyPrefix, TemporaryCredentials, Token};
 use super::{Identities, Identity};
 use crate::limits::{IDENTITY_FIRST_WAIT_MAX, SESSIONS_KEPT_MAX};
 
@@ -23,16 +23,35 @@ pub(super) struct KeptSession {
 impl Identities {
     /// Seals a token. Writes nothing.
     pub fn issue(&self, token: &Token) -> Result<TemporaryCredentials, S3Error> {
-        self.0.token_key.seal(&self.0.context.entropy, token).ok_or_else(|| S3ErrorCode::PackedPolicyTooLarge.into())
+        self.issue_with(KeyPrefix::Aws, token)
+    }
+
+    pub fn issue_with(&self, prefix: KeyPrefix, token: &Token) -> Result<TemporaryCredentials, S3Error> {
+        self.0
+            .token_key
+            .seal(&self.0.context.entropy, prefix, token)
+            .ok_or_else(|| S3ErrorCode::PackedPolicyTooLarge.into())
     }
 
     /// Returns the identity behind the access key and the session token of a request, if it may be used now.
     pub async fn find_usable(&self, id: &str, token: Option<&str>) -> Result<Arc<Identity>, S3Error> {
         let identity = match token {
-            Some(token) if id.starts_with(TEMPORARY_PREFIX) => Box::pin(self.find_session(id, token)).await?,
+            Some(token) if KeyPrefix::is_temporary(id) => Box::pin(self.find_session(id, token)).await?,
             _ => self.find(id).await?,
         };
-        identity.check_usable(token, self.0.context.clock.wall()).map(|()| identity)
+        identity
+            .check_usable(token, self.0.context.clock.wall())
+            .map_err(|error| self.note_mismatch(error, id, token))?;
+        Ok(identity)
+    }
+
+    /// Gives OSS's clients their own code for a genuine token that comes with another access key.
+    fn note_mismatch(&self, error: S3Error, id: &str, token: Option<&str>) -> S3Error {
+        let refused = token.filter(|_| error.code == S3ErrorCode::InvalidToken);
+        match refused.and_then(|text| self.0.token_key.access_key_of(text)) {
+            Some(own) if own != id => error.in_oss(S3ErrorCode::AccessKeyIdAndSecurityTokenNotMatch),
+            _ => error,
+        }
     }
 
     /// Returns the caller as the catalog has it now, without the cache. Fails if its credentials have ended.
@@ -53,7 +72,9 @@ impl Identities {
         let known = self.0.sessions.read().get(id).filter(|known| known.text == text).cloned();
         let (session, subject) = match &known {
             Some(known) => (Arc::clone(&known.session), known.subject.clone()),
-            None => self.open_token(id, text).ok_or(S3ErrorCode::InvalidToken)?,
+            None => self
+                .open_token(id, text)
+                .ok_or_else(|| self.note_mismatch(S3ErrorCode::InvalidToken.into(), id, Some(text)))?,
         };
         if session.token.expires <= self.0.context.clock.wall() {
             return Err(S3ErrorCode::ExpiredToken.into());

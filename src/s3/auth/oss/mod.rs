@@ -6,7 +6,9 @@
 //! host, so the gateway must check that the host leads to the signer's namespace.
 
 mod canonical;
+mod form;
 mod proof;
+mod rpc;
 mod v1;
 mod v4;
 
@@ -15,7 +17,9 @@ mod tests;
 
 use http::HeaderMap;
 
+pub(super) use self::form::parse_form;
 pub(super) use self::proof::OssProof;
+pub use self::rpc::RpcClaim;
 use super::claim::Proof;
 use super::date::RequestTime;
 use super::query_parameters::QueryParameters;

@@ -1,7 +1,7 @@
 //! A signature in one of Alibaba's formats, and the text that it must cover.
 
 use crate::auth::scope::Scope;
-use crate::auth::secret::equal_in_constant_time;
+use crate::auth::secret::{equal_in_constant_time, keyed};
 use crate::auth::{SecretKey, SigningKeyCache, refusal, v2};
 use crate::error::{S3Error, S3ErrorCode};
 
@@ -15,6 +15,9 @@ pub(in crate::auth) struct OssProof {
 pub(super) enum Algorithm {
     V1,
     V4(Scope),
+    /// The older signature of STS.
+    Rpc,
+    Acs3,
 }
 
 /// Helps a client to find out why its signature does not match.
@@ -37,6 +40,8 @@ impl OssProof {
         match &self.algorithm {
             Algorithm::V1 => self.compare(&v2::sign(secret, text)),
             Algorithm::V4(scope) => keys.checked(access_key, scope, secret, |key| self.compare(&key.sign(text))),
+            Algorithm::Rpc => self.compare(&v2::sign(&SecretKey::new([secret.expose(), "&"].concat()), text)),
+            Algorithm::Acs3 => self.compare(&hex::encode(keyed(secret.expose().as_bytes(), text))),
         }
     }
 

@@ -26,6 +26,7 @@ use crate::head::RequestHead;
 use crate::header::{RequestHeaders, check_header_names};
 use crate::names::{OPERATIONS_NOT_BUILT, PARAMETERS_NOT_BUILT, PARAMETERS_READ, SUB_RESOURCES, has};
 use crate::oss::request::{check_new_key, traffic_limit};
+use crate::oss::rpc::is_rpc;
 use crate::query::Query;
 
 /// An operation, and the arguments that any request may have.
@@ -108,8 +109,13 @@ fn route(
         let operation = parse_first_match(request, RequestPath::S3(address.resource))?;
         return Ok(Routed { operation, namespace: address.namespace, ignored_headers: Vec::new() });
     }
-    // MinIO's SDKs put the parameters of STS into the query.
-    if *head.method == Method::POST && address.resource == Resource::Service && parameters.query.has("Action") {
+    // MinIO's SDKs put the parameters of STS into the query. Alibaba's do too, and may use GET.
+    let is_sts = || match *head.method {
+        Method::POST => parameters.query.has("Action") || is_rpc(head, b""),
+        Method::GET => is_rpc(head, b""),
+        _ => false,
+    };
+    if address.resource == Resource::Service && is_sts() {
         return Ok(Routed { operation: Operation::Sts(super::Sts), namespace: None, ignored_headers: Vec::new() });
     }
     request.sub_resource = sub_resource(head.method, &address.resource, parameters.query)?;

@@ -1,0 +1,45 @@
+//! The signature of an OSS form, which covers only the field `policy`.
+
+use cairn_types::UnixMillis;
+
+use super::proof::{Algorithm, Hint, OssProof};
+use super::{Signed, malformed, token_without_signature, v1, v4};
+use crate::auth::post_policy::required;
+use crate::auth::{AnonymousClaim, AuthScheme, AuthSettings, Claim};
+use crate::error::S3Error;
+use crate::form::FormFields;
+use crate::limits::PRESIGNED_EXPIRES_SECONDS_MAX;
+use crate::payload::{BodyProof, PayloadMode};
+
+pub(in crate::auth) fn parse_form(
+    fields: &FormFields,
+    settings: &AuthSettings,
+    now: UnixMillis,
+) -> Result<Claim, S3Error> {
+    let field = |name: &'static str| required(fields.get(&name.to_ascii_lowercase()), name);
+    let proof = |algorithm, signature: &str| -> Result<OssProof, S3Error> {
+        let string_to_sign = field("policy")?.as_bytes().to_vec();
+        Ok(OssProof { algorithm, string_to_sign, signature: signature.to_owned(), hint: Hint::None })
+    };
+    let token = field("x-oss-security-token").ok().map(str::to_owned);
+    let signed = if fields.has_any(&["x-oss-signature-version", "x-oss-credential", "x-oss-signature"]) {
+        v4::check_version(field("x-oss-signature-version")?, "x-oss-signature-version")?;
+        if fields.has_any(&["ossaccesskeyid", "signature"]) {
+            return Err(malformed("Signature", "A form may have only one Signature, of V1 or of V4."));
+        }
+        let time = v4::parse_date(field("x-oss-date")?)?;
+        let credential = v4::parse_credential(field("x-oss-credential")?, time, settings)?;
+        v4::check_lifetime(time, PRESIGNED_EXPIRES_SECONDS_MAX, now)?;
+        let proof = proof(Algorithm::V4(credential.scope), field("x-oss-signature")?)?;
+        Signed { access_key: credential.access_key, scheme: AuthScheme::PostV4, signed_at: Some(time), proof }
+    } else if fields.has_any(&["ossaccesskeyid", "signature", "policy"]) {
+        v1::check_enabled(settings)?;
+        let (access_key, proof) = (field("OSSAccessKeyId")?.to_owned(), proof(Algorithm::V1, field("Signature")?)?);
+        Signed { access_key, scheme: AuthScheme::PostV2, signed_at: None, proof }
+    } else if token.is_some() {
+        return Err(token_without_signature());
+    } else {
+        return Ok(Claim::Anonymous(AnonymousClaim { body: BodyProof::None }));
+    };
+    Ok(signed.into_claim(token, PayloadMode::Unsigned))
+}
