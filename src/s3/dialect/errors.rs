@@ -72,7 +72,7 @@ fn respelled(error: &S3Error) -> S3Error {
 
 fn oss_code(code: S3ErrorCode) -> S3ErrorCode {
     match code {
-        S3ErrorCode::BadDigest => S3ErrorCode::InvalidDigest,
+        S3ErrorCode::BadDigest | S3ErrorCode::XAmzContentSHA256Mismatch => S3ErrorCode::InvalidDigest,
         S3ErrorCode::BucketAlreadyOwnedByYou => S3ErrorCode::BucketAlreadyExists,
         S3ErrorCode::ExpiredToken => S3ErrorCode::SecurityTokenExpired,
         S3ErrorCode::InvalidStorageClass | S3ErrorCode::MetadataTooLarge => S3ErrorCode::InvalidArgument,

@@ -1,0 +1,79 @@
+"""OSS's signatures V1 and V4. `bad_inputs/oss_signatures.py` has the refusals."""
+
+import alibabacloud_oss_v2 as sdk2
+import pytest
+import urllib3
+
+from harness.accounts import admin_cli
+from harness.oss_clients import SIGNATURES, oss_bucket, oss_v2
+from harness.oss_signing import OssSigner, oss_signer
+from harness.raw_http import send
+from harness.signing import plain
+
+AWKWARD_KEYS = ["a b+c/d%2F&e=~*", "grüße/中文?", "folder//"]
+WAYS = [OssSigner.sign, OssSigner.sign_v1, OssSigner.presign, OssSigner.presign_v1]
+
+
+@pytest.mark.parametrize("signature", SIGNATURES)
+def test_oss2_signs_headers_and_urls(store, s3, bucket, signature):
+    oss = oss_bucket(store, bucket, signature=signature)
+    for key in AWKWARD_KEYS:
+        oss.put_object(key, b"first", headers={"x-oss-meta-note": "two  spaces"})
+        assert s3.head_object(Bucket=bucket, Key=key)["Metadata"] == {"note": "two  spaces"}
+        headers = {"Content-Type": "text/plain", "x-oss-meta-a": "1"}
+        oss.put_object_with_url(oss.sign_url("PUT", key, 60, headers=dict(headers)), b"second", headers=headers)
+        name = 'attachment; filename="R&D 1+1.txt"'
+        got = urllib3.request("GET", oss.sign_url("GET", key, 60, params={"response-content-disposition": name}))
+        assert (got.data, got.headers["Content-Disposition"]) == (b"second", name)
+    first = oss.list_objects_v2(max_keys=1, start_after="a", fetch_owner=True)
+    rest = oss.list_objects_v2(continuation_token=first.next_continuation_token)
+    assert [entry.key for entry in first.object_list + rest.object_list] == sorted(AWKWARD_KEYS)
+
+
+def test_the_newer_sdk_signs_headers_and_urls(store, bucket):
+    client = oss_v2(store)
+    for key in AWKWARD_KEYS:
+        client.put_object(sdk2.PutObjectRequest(bucket=bucket, key=key, body=b"text"))
+        url = client.presign(sdk2.GetObjectRequest(bucket=bucket, key=key)).url
+        assert urllib3.request("GET", url).data == b"text"
+
+
+def test_v4_covers_additional_headers(store, oss):
+    oss.put_object("file", b"text")
+    headers = {"Range": "bytes=1-2", "Host": store.host}
+    url = oss_bucket(store, oss.bucket_name).sign_url("GET", "file", 60, dict(headers), additional_headers=set(headers))
+    assert urllib3.request("GET", url, headers=headers).data == b"ex"
+    assert urllib3.request("GET", url, headers={"Range": "bytes=0-3"}).status == 403
+
+
+@pytest.mark.parametrize("sign", WAYS)
+def test_the_unsigned_headers_of_s3_have_no_effect(store, s3, bucket, sign):
+    added = [(f"x-amz-{name}", "a=1") for name in ("meta-a", "content-sha256", "security-token", "copy-source")]
+    request = sign(oss_signer(store), plain("PUT", f"/{bucket}/file", store.host, body=b"text"))
+    assert send(store.address, request.with_headers(*added)).status == 200
+    stored = s3.get_object(Bucket=bucket, Key="file")
+    assert (stored["Body"].read(), stored["Metadata"]) == (b"text", {})
+
+
+def test_a_signature_stays_in_the_namespace_of_its_signer(own_server):
+    own_server.disk_count = 1
+    server = own_server.start()
+    admin = admin_cli(server)
+    team = admin.account("team", "--namespace", "team")
+    team.client(server).create_bucket(Bucket="photos")
+    team.client(server).put_object(Bucket="photos", Key="file", Body=b"text")
+    admin.text("domain", "add", "team.test", "--bucket", "team:photos")
+    stranger = oss_signer(server, host_bucket="photos")
+    owner = stranger.but(access_key=team.access_key, secret_key=team.secret_key)
+    for sign in WAYS:
+        own, other = (send(server.address, sign(who, plain("GET", "/file", "team.test"))) for who in (owner, stranger))
+        assert (own.body, other.error_code()) == (b"text", "AccessDenied")
+        assert b"another namespace" in other.body
+
+
+def test_the_limit_for_urls_of_version_2_binds_v1(own_server):
+    own_server.disk_count, own_server.extra = 1, ["--sigv2-url-lifetime-max", "1h"]
+    own_server.start().s3().create_bucket(Bucket="photos")
+    oss = oss_bucket(own_server, "photos", signature="v1")
+    statuses = [urllib3.request("PUT", oss.sign_url("PUT", "file", seconds)).status for seconds in (3000, 4000)]
+    assert statuses == [200, 403]
