@@ -34,6 +34,7 @@ use http::Request;
 use hyper::body::Incoming;
 
 use crate::archive_memory::ArchiveMemory;
+use crate::callbacks::Callbacks;
 use crate::leaving::Leaving;
 use crate::metrics::Metrics;
 use crate::pipeline::{ConsoleConnection, ConsolePort, HttpDate, MinioPages, answer, answer_console, answer_visitor};
@@ -51,6 +52,7 @@ struct Core {
     other_regions: Arc<dyn OtherRegions>,
     settings: GatewaySettings,
     iam: Iam,
+    callbacks: Callbacks,
     bucket_logs: BucketLogs,
     renames: Renames,
     read_through: Arc<ReadThrough>,
@@ -83,6 +85,7 @@ impl Gateway {
         let context = model.context();
         Self(Arc::new(Core {
             iam: Iam::new(model.clone()),
+            callbacks: Callbacks::new(model.clone()),
             bucket_logs: BucketLogs::new(model.clone(), Arc::clone(&other_regions)),
             renames: Renames::default(),
             read_through: ReadThrough::new(model.clone()),
@@ -274,6 +277,10 @@ impl Gateway {
 
     pub(crate) fn iam(&self) -> &Iam {
         &self.0.iam
+    }
+
+    pub(crate) fn callbacks(&self) -> &Callbacks {
+        &self.0.callbacks
     }
 
     pub(crate) fn vault(&self) -> &Vault {

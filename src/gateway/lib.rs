@@ -35,6 +35,7 @@ mod access;
 mod access_log;
 mod archive;
 mod archive_memory;
+mod callbacks;
 mod gateway;
 mod leaving;
 pub mod limits;

@@ -84,6 +84,11 @@ pub const DOCUMENT_STEP_BYTES: u64 = 4 * KIB;
 /// How long a document may take to arrive. Enough for the largest document (4 MiB) at 128 kbit/s.
 pub const DOCUMENT_WAIT_MAX: Duration = Duration::from_secs(300);
 
+/// Longest wait for one receiver of an upload callback, from the lookup of its name to its last byte (OSS's limit).
+pub const CALLBACK_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Longest answer of such a receiver (OSS's limit).
+pub const CALLBACK_ANSWER_BYTES_MAX: usize = 3 * MIB as usize;
+
 /// An answer up to this size needs no room in the memory for answers. The memory of its connection covers it, in place
 /// of a piece of a download. An error never exceeds this size.
 pub const ANSWER_BYTES_UNCOUNTED: usize = 64 * KIB as usize;

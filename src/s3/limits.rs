@@ -128,6 +128,13 @@ pub const REFERER_BYTES_MAX: usize = 1_024;
 pub const WEBSITE_BODY_BYTES_MAX: usize = 128 * KIB as usize;
 /// Size of a bucket's policy (S3's limit).
 pub const POLICY_BYTES_MAX: usize = 20 * KIB as usize;
+/// The base64 of an upload's callback, and that of its variables (OSS's limit).
+pub const CALLBACK_PARAMETER_BYTES_MAX: usize = 5 * KIB as usize;
+/// Receivers of one callback (OSS's limit).
+pub const CALLBACK_URLS_MAX: usize = 5;
+/// The body of a callback with its variables replaced. All fields of a form fit, even if every byte is escaped.
+pub const CALLBACK_BODY_BYTES_MAX: usize = 64 * KIB as usize;
+
 /// Total size of the fields that come before the file in a form upload, including the boundaries between them (S3's
 /// limit).
 pub const FORM_FIELDS_BYTES_MAX: usize = 20 * KIB as usize;

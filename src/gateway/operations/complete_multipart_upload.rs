@@ -19,6 +19,7 @@ use cairn_s3::operation::{CompleteMultipartUpload, CompleteMultipartUploadOutput
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
 use cairn_types::record::Record;
+use futures::TryFutureExt;
 
 use self::encrypt::complete_encrypted;
 use super::Serve;
@@ -26,6 +27,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, ret
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption};
+use crate::steps::callback::{Uploaded, call_back};
 use crate::steps::encryption::{require_use_of_stored_key, upload_key};
 use crate::steps::facts::{object_checksum, upload_checksum};
 use crate::steps::format::require_format;
@@ -55,13 +57,22 @@ impl Serve for CompleteMultipartUpload {
     }
 
     async fn serve(
-        self,
+        mut self,
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         body: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let parts = self.listed_parts(body.document())?;
-        answer_slowly(exchange, complete_upload(exchange.clone(), bucket.clone(), self, parts)).await
+        let callback = self.callback.take();
+        let completing = complete_upload(exchange.clone(), bucket.clone(), self, parts);
+        let Some(callback) = callback else {
+            return answer_slowly(exchange, completing.map_ok(|(output, _)| output)).await;
+        };
+        exchange.gateway.callbacks().prepare().await?;
+        let (output, uploaded) = Box::pin(completing).await?;
+        // The memory of the list of parts must not wait for the receiver.
+        drop(body);
+        Box::pin(call_back(exchange, bucket, &callback, &uploaded, output)).await.map(Reply::new)
     }
 }
 
@@ -71,7 +82,7 @@ async fn complete_upload(
     mut bucket: AuthorisedBucket,
     request: CompleteMultipartUpload,
     parts: Vec<CompletedPart>,
-) -> Result<CompleteMultipartUploadOutput, S3Error> {
+) -> Result<(CompleteMultipartUploadOutput, Uploaded), S3Error> {
     let parts_count = u32::try_from(parts.len()).unwrap_or(u32::MAX);
     let command = CompleteParts {
         key: request.key.clone(),
@@ -86,7 +97,7 @@ async fn complete_upload(
         original: None,
     };
     let completed = retry_on_change!(bucket, complete_with_current_parts(&exchange, &bucket, &request, &command));
-    let Outcome { completed, encryption, expiration } =
+    let Outcome { completed, encryption, expiration, content_type } =
         completed.map_err(|error| with_mismatch_details(error, &request, &command.parts))?;
     exchange.note_object_size(completed.facts.size);
     let shows_checksum = match &encryption {
@@ -97,7 +108,9 @@ async fn complete_upload(
         // Safe: no key was fetched, so an encrypted checksum stays encrypted and `object_checksum` omits it.
         UploadEncryption::Unknown => true,
     };
-    Ok(CompleteMultipartUploadOutput {
+    let (key, etag) = (request.key.clone(), completed.facts.etag.clone());
+    let uploaded = Uploaded { key, order: completed.version.order, etag, size: completed.facts.size, content_type };
+    let output = CompleteMultipartUploadOutput {
         location: exchange.url()?,
         crc64: completed.facts.crc64_xz.filter(|_| shows_checksum),
         checksum: if shows_checksum { object_checksum(&completed.facts, Some(parts_count)) } else { None },
@@ -106,13 +119,15 @@ async fn complete_upload(
         encryption: shown_encryption(encryption.row(), request.encryption.customer_key()),
         expiration,
         request,
-    })
+    };
+    Ok((output, uploaded))
 }
 
 struct Outcome {
     completed: Completed,
     encryption: UploadEncryption,
     expiration: Option<RemovalNotice>,
+    content_type: Option<Bytes>,
 }
 
 /// The encryption of the upload that a request completes.
@@ -170,7 +185,8 @@ async fn complete_with_current_parts(
             let meta = stored_parts.as_ref().map(|parts| &parts.upload().meta);
             let expiration =
                 meta.and_then(|meta| bucket.configuration().expiration(key, modified, completed.facts.size, meta));
-            Outcome { completed, encryption, expiration }
+            let content_type = meta.and_then(|meta| meta.headers.content_type.clone());
+            Outcome { completed, encryption, expiration, content_type }
         };
         if let Some(parts) = &stored_parts {
             if request.takes_all_parts {

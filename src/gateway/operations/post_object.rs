@@ -7,7 +7,7 @@ use cairn_s3::operation::{PostObjectOutput, PutObject};
 use cairn_types::AccountId;
 
 use super::Serve;
-use super::put_object::store;
+use super::put_object::{store, store_and_call_back};
 use crate::access::Access;
 use crate::request::{Answer, Exchange, Payload};
 
@@ -26,7 +26,7 @@ pub(crate) async fn serve_post(
     expected_owner: Option<AccountId>,
     file: PostedFile<'_>,
 ) -> Result<Answer, S3Error> {
-    let PostedFile { put, success, bytes } = file;
+    let PostedFile { mut put, success, bytes } = file;
     let mut bucket = put.access().authorise(exchange, expected_owner).await?;
     let is_charged = bucket.is_charged();
     let bucket_url = exchange.url()?;
@@ -34,8 +34,12 @@ pub(crate) async fn serve_post(
     if put.write_offset.is_some() {
         return Err(S3Error::not_implemented_header("x-amz-write-offset-bytes"));
     }
-    let stored = store(exchange, &mut bucket, put, bytes).await?;
-    let output = PostObjectOutput { success, bucket_url, bucket: bucket.name().clone(), key, stored };
-    let answer = Answer::from(exchange.facts.head().respond(output));
+    let answer = if let Some(callback) = put.callback.take() {
+        Box::pin(store_and_call_back(exchange, &mut bucket, put, bytes, &callback)).await?
+    } else {
+        let stored = store(exchange, &mut bucket, put, bytes).await?;
+        let output = PostObjectOutput { success, bucket_url, bucket: bucket.name().clone(), key, stored };
+        Answer::from(exchange.facts.head().respond(output))
+    };
     Ok(if is_charged { answer.charged() } else { answer })
 }

@@ -15,11 +15,14 @@ use cairn_s3::checksum::ObjectChecksum;
 use cairn_s3::encryption::ShownEncryption;
 use cairn_s3::lifecycle::RemovalNotice;
 use cairn_s3::operation::{PutObject, PutObjectOutput};
-use cairn_types::{ObjectKey, UnixMillis, VersionId};
+use cairn_s3::oss::callback::Callback;
+use cairn_types::{ObjectKey, UnixMillis, VersionId, VersionOrder};
+use futures::TryFutureExt;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
-use crate::request::{Body, BodyChecks, ConditionSource, Exchange, Payload, Reply, StagedBody};
+use crate::request::{Answer, Body, BodyChecks, ConditionSource, Exchange, Payload, Reply, StagedBody};
+use crate::steps::callback::{Uploaded, call_back};
 use crate::steps::encryption::{new_encryption, seal_for_object};
 use crate::steps::new_object::{Protection, SentChecksum, new_class, new_meta, rights_of_new_object};
 use crate::steps::preconditions::with_condition;
@@ -39,12 +42,15 @@ impl Serve for PutObject {
     }
 
     async fn serve(
-        self,
+        mut self,
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         body: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let payload = body.into_payload();
+        if let Some(callback) = self.callback.take() {
+            return Box::pin(store_and_call_back(exchange, bucket, self, payload, &callback)).await.map(Reply::new);
+        }
         let output = if Unpacking::is_requested(&self) {
             Box::pin(archive::unpack(exchange, bucket, self, payload)).await?
         } else if let Some(offset) = self.write_offset {
@@ -65,18 +71,48 @@ fn rights_to_put(put: &PutObject, key: &ObjectKey) -> Vec<Right> {
 }
 
 /// Stores a new object, from a PUT or from a posted form.
-pub(super) async fn store(
+pub(super) fn store(
     exchange: &Exchange,
     bucket: &mut AuthorisedBucket,
     put: PutObject,
     payload: Payload<'_>,
-) -> Result<PutObjectOutput, S3Error> {
+) -> impl Future<Output = Result<PutObjectOutput, S3Error>> {
+    store_version(exchange, bucket, put, payload).map_ok(|stored| stored.output)
+}
+
+/// Stores a new object, and answers with the result of its callback.
+pub(super) async fn store_and_call_back(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    put: PutObject,
+    payload: Payload<'_>,
+    callback: &Callback,
+) -> Result<Answer, S3Error> {
+    exchange.gateway.callbacks().prepare().await?;
+    let (key, content_type) = (put.key.clone(), put.headers.content_type.clone());
+    let Stored { output, order, size } = store_version(exchange, bucket, put, payload).await?;
+    let uploaded = Uploaded { key, order, etag: output.etag.clone(), size, content_type };
+    call_back(exchange, bucket, callback, &uploaded, output).await
+}
+
+struct Stored {
+    output: PutObjectOutput,
+    order: VersionOrder,
+    size: u64,
+}
+
+async fn store_version(
+    exchange: &Exchange,
+    bucket: &mut AuthorisedBucket,
+    put: PutObject,
+    payload: Payload<'_>,
+) -> Result<Stored, S3Error> {
     let protection = Protection::checked(exchange, bucket, &put.settings, SentChecksum::of(&put)).await?;
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     require_room(bucket, &put.key, NewBytes::Version(&put.precondition), payload.length()).await?;
     let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;
     let published = publish(bucket, put, &protection, encryption, &body, None).await?;
-    Ok(output(published, &body))
+    Ok(Stored { order: published.order, size: body.staged.measured().size, output: output(published, &body) })
 }
 
 /// Reads the body, verifies it, and stores it durably. No reader can see the bytes yet.
@@ -94,6 +130,7 @@ async fn stage_body(
 
 /// A published version, as the answer shows it.
 pub(super) struct NewVersion {
+    order: VersionOrder,
     id: Option<VersionId>,
     encryption: Option<ShownEncryption>,
     expiration: Option<RemovalNotice>,
@@ -116,6 +153,7 @@ pub(super) async fn publish(
     let published = published.map_err(|error| with_condition(error, &put.precondition))?;
     let (modified, size) = (UnixMillis(published.order.time), body.staged.measured().size);
     Ok(NewVersion {
+        order: published.order,
         expiration: bucket.configuration().expiration(request.key.as_str(), modified, size, &request.meta),
         id: bucket.configuration().shown_new_id(published.id()),
         encryption: shown_encryption(request.meta.encryption.as_ref(), put.settings.encryption.customer_key()),

@@ -6,19 +6,20 @@ use std::sync::{Arc, OnceLock};
 
 use cairn_http_server::connections::UnauthenticatedSender;
 use cairn_http_server::entrance::Client;
-use cairn_http_server::http1::{ConnectionState, RequestBody};
+use cairn_http_server::http1::{ConnectionState, RequestBody, ResponseBody};
 use cairn_runtime::trace;
 use cairn_s3::archive::Unpacking;
 use cairn_s3::dialect::Dialect;
 use cairn_s3::operation::{Operation, QueryApi, S3Request, sts_error_response};
+use cairn_s3::oss::callback::asks_for_public_key;
 use cairn_s3::oss::rpc::rpc_error_response;
 use cairn_s3::response::ResponseHead;
 use cairn_s3::website::error_page;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
-use http::header::{CONNECTION, DATE, SERVER};
+use http::header::{CONNECTION, CONTENT_TYPE, DATE, SERVER};
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, Method, Request, Response};
+use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
@@ -86,6 +87,11 @@ pub(super) async fn answer_numbered(
     }
 
     responder.note_dialect(&mut parts);
+    if asks_for_public_key(&RequestHead::of(&parts)) {
+        let report = responder.begin_report(&mut parts, "GetCallbackPublicKey");
+        let answer = Box::pin(responder.answer_public_key(&parts)).await;
+        return responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());
+    }
     let parsed = S3Request::parse(&RequestHead::of(&parts), &gateway.settings().addressing);
     if let Ok(request) = &parsed {
         gateway.metrics().ignored(&request.ignored_headers);
@@ -199,6 +205,18 @@ impl Responder<'_> {
         };
         log_refusal(self.gateway, &refused);
         self.refuse(parts, error, format)
+    }
+
+    /// Gives anybody the key that verifies upload callbacks.
+    async fn answer_public_key(&self, parts: &Parts) -> Answer {
+        match self.gateway.callbacks().public_key().await {
+            Ok(pem) => {
+                let mut head = ResponseHead::new(StatusCode::OK);
+                head.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-pem-file"));
+                Answer { head, body: ResponseBody::Whole(pem.into()) }
+            }
+            Err(error) => self.refuse(parts, &error, ErrorFormat::S3),
+        }
     }
 
     async fn answer_minio(

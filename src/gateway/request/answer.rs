@@ -69,7 +69,7 @@ enum Content<T> {
 }
 
 impl<T> Reply<T> {
-    pub(super) fn new(answer: Answer) -> Self {
+    pub(crate) fn new(answer: Answer) -> Self {
         Self { content: Content::Answer(Box::new(answer)), header: None, body: None }
     }
 

@@ -3,6 +3,7 @@
 pub(crate) mod acl;
 pub(crate) mod bucket_configuration;
 pub(crate) mod bucket_rules;
+pub(crate) mod callback;
 pub(crate) mod copy_source;
 pub(crate) mod delete;
 pub(crate) mod download;

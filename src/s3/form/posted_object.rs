@@ -11,6 +11,8 @@ use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::OPTIONAL_SPACE;
 use crate::operation::PutObject;
+use crate::oss::callback::Callback;
+use crate::oss::request::check_new_key;
 use crate::tagging::{TagHolder, TagSet};
 
 /// An upload by form, read from the form's fields.
@@ -51,6 +53,13 @@ impl PostedObject {
     pub fn parse(bucket: BucketName, fields: &FormFields) -> Result<Self, S3Error> {
         fields.refuse_foreign()?;
         let key = parse_key(fields.key()?.into_bytes())?;
+        if fields.dialect == Dialect::Oss {
+            check_new_key(&key)?;
+        }
+        if fields.get("x-oss-traffic-limit").is_some() {
+            let message = "x-oss-traffic-limit is not implemented as a field. Send it as a header.";
+            return Err(S3Error::with_message(S3ErrorCode::NotImplemented, message));
+        }
         let headers = headers_of(fields)?;
         let tagging = fields.get("tagging").filter(|text| !text.is_empty());
         if tagging.is_some() && headers.contains_key("x-amz-tagging") {
@@ -61,7 +70,7 @@ impl PostedObject {
             PutObject::of_form(fields.dialect, bucket, key, &headers, tags.transpose()?)?;
         let payer = fields.get(fields.dialect.header("x-amz-request-payer")).map(str::trim);
         Ok(Self {
-            put,
+            put: PutObject { callback: Callback::of_form(fields)?, ..put },
             success: SuccessAction::of_fields(fields),
             expected_bucket_owner,
             is_requester_paying: payer.is_some_and(|text| text.eq_ignore_ascii_case("requester")),

@@ -14,6 +14,7 @@ use crate::encryption::{RequestedEncryption, ShownEncryption};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::lifecycle::RemovalNotice;
 use crate::limits::{COMPLETE_BODY_BYTES_MAX, OSS_PART_BYTES_MIN, PART_BYTES_MIN, PART_NUMBER_MAX};
+use crate::oss::callback::{CALLBACK_PARAMETERS, Callback};
 use crate::oss::overwrite::Overwrite;
 use crate::range::PartNumber;
 use crate::response::checksum_fields::checksum_elements;
@@ -27,6 +28,7 @@ const COMPLETE_ALL: &str = "x-oss-complete-all";
 pub struct CompleteMultipartUpload {
     pub bucket: BucketName,
     pub key: ObjectKey,
+    pub callback: Option<Box<Callback>>,
     pub upload_id: UploadId,
     /// Conditions on the current version of the key (`If-Match`, `If-None-Match`).
     pub precondition: Precondition,
@@ -51,9 +53,10 @@ pub struct CompleteMultipartUpload {
 
 impl S3Operation for CompleteMultipartUpload {
     const NAME: OperationName<Self> = OperationName::Api("CompleteMultipartUpload");
-    const ROUTE: S3Route = S3Route::POST.sub_resource("uploadId");
+    const ROUTE: S3Route = S3Route::POST.sub_resource("uploadId").parameters(CALLBACK_PARAMETERS);
     // Some clients repeat all encryption headers with which they began the upload.
-    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::WriteConditions, Guarded::Encryption]);
+    const HEADERS: GuardedHeaders =
+        GuardedHeaders::reads(&[Guarded::WriteConditions, Guarded::Encryption, Guarded::Callback]);
     const IS_WRITE: bool = true;
 
     type Resource = ObjectName;
@@ -69,6 +72,7 @@ impl S3Operation for CompleteMultipartUpload {
         Ok(Self {
             bucket,
             key,
+            callback: Callback::of_request(request.headers, request.query)?,
             upload_id: request.upload_id(),
             precondition: read_precondition(request.headers)?,
             checksum: ObjectChecksum::sent_with_complete(request.headers.all())?,

@@ -35,7 +35,7 @@ impl S3Operation for CreateMultipartUpload {
     const NAME: OperationName<Self> = OperationName::Api("CreateMultipartUpload");
     const ROUTE: S3Route = S3Route::POST.sub_resource("uploads");
     const HEADERS: GuardedHeaders =
-        GuardedHeaders::reads(&[Guarded::WriteConditions, Guarded::ObjectLock, Guarded::Encryption]);
+        GuardedHeaders::reads(&[Guarded::WriteConditions, Guarded::ObjectLock, Guarded::Encryption, Guarded::Callback]);
     const IS_WRITE: bool = true;
 
     type Resource = ObjectName;

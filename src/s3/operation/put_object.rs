@@ -15,6 +15,7 @@ use crate::error::S3Error;
 use crate::header::{RequestHeaders, UserMetadata, check_header_names, read_standard_headers};
 use crate::lifecycle::RemovalNotice;
 use crate::lock::RequestedLock;
+use crate::oss::callback::{CALLBACK_PARAMETERS, Callback};
 use crate::query::Query;
 use crate::response::checksum_fields::checksum_headers;
 use crate::response::{InBothDialects, Response};
@@ -25,6 +26,7 @@ use crate::tagging::TagSet;
 pub struct PutObject {
     pub bucket: BucketName,
     pub key: ObjectKey,
+    pub callback: Option<Box<Callback>>,
     pub headers: StandardHeaders,
     pub user_metadata: UserMetadata,
     pub tags: TagSet,
@@ -43,10 +45,11 @@ pub struct PutObject {
 
 impl S3Operation for PutObject {
     const NAME: OperationName<Self> = OperationName::Api("PutObject");
-    const ROUTE: S3Route = S3Route::PUT;
+    const ROUTE: S3Route = S3Route::PUT.parameters(CALLBACK_PARAMETERS);
     const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[
         Guarded::WriteConditions,
         Guarded::WriteOffset,
+        Guarded::Callback,
         Guarded::ObjectLock,
         Guarded::Encryption,
     ]);
@@ -133,6 +136,7 @@ impl PutObject {
         Ok(Self {
             bucket,
             key,
+            callback: Callback::of_request(request.headers, request.query)?,
             headers: read_standard_headers(all),
             user_metadata: UserMetadata::from_request(request.dialect(), all)?,
             tags: request.tags()?,

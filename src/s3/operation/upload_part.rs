@@ -38,7 +38,7 @@ impl S3Operation for UploadPart {
     const NAME: OperationName<Self> = OperationName::Api("UploadPart");
     const ROUTE: S3Route = S3Route::PUT.sub_resource("uploadId").parameters(&["partNumber"]);
     // Some clients repeat all encryption headers with which they began the upload.
-    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::Encryption]);
+    const HEADERS: GuardedHeaders = GuardedHeaders::reads(&[Guarded::Encryption, Guarded::Callback]);
     const IS_WRITE: bool = true;
 
     type Resource = ObjectName;

@@ -3,6 +3,7 @@
 pub mod acl;
 pub(crate) mod bucket;
 mod bucket_encryption;
+pub mod callback;
 pub(crate) mod lifecycle;
 mod logging;
 pub(crate) mod object_headers;

@@ -21,6 +21,8 @@ pub(crate) enum Guarded {
     CopySource,
     /// `x-amz-rename-source` and its conditions.
     RenameSource,
+    /// `x-oss-callback` and `x-oss-callback-var`. SDKs also send them with the earlier requests of a multipart upload.
+    Callback,
     /// `x-amz-write-offset-bytes`.
     WriteOffset,
     /// `x-amz-object-lock-*`.
@@ -34,13 +36,14 @@ pub(crate) enum Guarded {
 const WRITE_CONDITIONS: [&str; 3] = ["if-match", "if-none-match", "if-unmodified-since"];
 
 /// Header prefixes and their groups. If an operation does not read the group, such a header gets `NotImplemented`.
-const PREFIXES: [(&str, Guarded); 6] = [
+const PREFIXES: [(&str, Guarded); 7] = [
     ("x-amz-if-match-initiated-time", Guarded::InitiatedTime),
     ("x-amz-if-match-last-modified-time", Guarded::DeleteConditions),
     ("x-amz-if-match-size", Guarded::DeleteConditions),
     ("x-amz-object-lock-", Guarded::ObjectLock),
     ("x-amz-write-offset-bytes", Guarded::WriteOffset),
     ("x-amz-rename-source", Guarded::RenameSource),
+    ("x-oss-callback", Guarded::Callback),
 ];
 
 /// The groups of guarded headers that an operation reads. The operation refuses all other groups.
