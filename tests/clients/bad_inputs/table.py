@@ -8,7 +8,7 @@ The cases in the modules `oss_*` must be answered in the OSS dialect. Each of th
 `pytest -k oss_signatures` runs one:
 
     @oss_case(404, "NoSuchKey")
-    def missing_key(a):
+    def missing_key(a: Arena) -> Request:
         return a.oss("GET", "missing")
 """
 

@@ -50,6 +50,7 @@ CORE_SCENARIOS = {
     "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",
     "test_kept_data.py::test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished",
     "test_format_0.py::test_cluster_up_converts_its_cluster_and_makes_the_certificates",
+    "test_oss_signatures.py::test_oss2_signs_headers_and_urls[server-v1]",
     "test_restore.py::test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated",
     "test_certificates.py::test_a_removed_node_is_refused_until_its_name_is_readmitted",
     "test_certificates.py::test_every_method_command_and_query_has_a_row_in_the_table_of_rights",

@@ -1,14 +1,19 @@
 """OSS's signatures V1 and V4. `bad_inputs/oss_signatures.py` has the refusals."""
 
+from urllib.parse import unquote
+
 import alibabacloud_oss_v2 as sdk2
 import pytest
 import urllib3
 
 from harness.accounts import admin_cli
+from harness.bucket_logs import allow_logs, lines_in, text_in
+from harness.identity import temporary
 from harness.oss_clients import SIGNATURES, oss_bucket, oss_v2
 from harness.oss_signing import OssSigner, oss_signer
 from harness.raw_http import send
 from harness.signing import plain
+from harness.waiting import wait_until
 
 AWKWARD_KEYS = ["a b+c/d%2F&e=~*", "grüße/中文?", "folder//"]
 WAYS = [OssSigner.sign, OssSigner.sign_v1, OssSigner.presign, OssSigner.presign_v1]
@@ -38,10 +43,11 @@ def test_the_newer_sdk_signs_headers_and_urls(store, bucket):
         assert urllib3.request("GET", url).data == b"text"
 
 
-def test_v4_covers_additional_headers(store, oss):
+def test_v4_covers_additional_headers(store, bucket):
+    oss = oss_bucket(store, bucket)
     oss.put_object("file", b"text")
     headers = {"Range": "bytes=1-2", "Host": store.host}
-    url = oss_bucket(store, oss.bucket_name).sign_url("GET", "file", 60, dict(headers), additional_headers=set(headers))
+    url = oss.sign_url("GET", "file", 60, dict(headers), additional_headers=set(headers))
     assert urllib3.request("GET", url, headers=headers).data == b"ex"
     assert urllib3.request("GET", url, headers={"Range": "bytes=0-3"}).status == 403
 
@@ -77,3 +83,24 @@ def test_the_limit_for_urls_of_version_2_binds_v1(own_server):
     oss = oss_bucket(own_server, "photos", signature="v1")
     statuses = [urllib3.request("PUT", oss.sign_url("PUT", "file", seconds)).status for seconds in (3000, 4000)]
     assert statuses == [200, 403]
+
+
+def test_no_log_shows_a_signature_or_a_token(own_server, tmp_path):
+    own_server.disk_count, own_server.extra = 1, ["--access-log", tmp_path / "access", "--bucket-log-interval=1s"]
+    s3, secrets = own_server.start().s3(), []
+    for name in ("photos", "logs"):
+        s3.create_bucket(Bucket=name)
+    allow_logs(s3, "logs")
+    target = {"TargetBucket": "logs", "TargetPrefix": ""}
+    s3.put_bucket_logging(Bucket="photos", BucketLoggingStatus={"LoggingEnabled": target})
+    keys = temporary(own_server.client("sts").get_session_token())
+    for signature in SIGNATURES:
+        url = oss_bucket(own_server, "photos", keys, signature, keys.token).sign_url("PUT", "file", 60)
+        statuses = [urllib3.request(method, url, headers={"Referer": url}).status for method in ("PUT", "GET")]
+        assert statuses == [200, 403]
+        secrets.append(unquote(url.rpartition("ignature=")[2]))
+    wait_until(lambda: sum("file" in line for line in lines_in(s3, "logs")) == 4, "the requests are logged")
+    delivered = text_in(s3, "logs")
+    own_server.stop()
+    logs = unquote(delivered + (tmp_path / "access").read_text() + own_server.logs())
+    assert "security-token=XXXX" in logs and not any(secret in logs for secret in [*secrets, keys.token])

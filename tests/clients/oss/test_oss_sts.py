@@ -15,11 +15,12 @@ from aliyunsdkcore.auth.credentials import AccessKeyCredential, StsTokenCredenti
 from aliyunsdkcore.client import AcsClient
 from aliyunsdksts.request.v20150401.AssumeRoleRequest import AssumeRoleRequest
 
-from harness.accounts import Keys
-from harness.identity import Temporary, allow, trusting
+from harness.accounts import Keys, random_name
+from harness.identity import Temporary, allow, code_of, minio_admin, temporary, trusting
 from harness.oss_clients import SIGNATURES, oss_bucket, oss_refused, oss_service
 from harness.raw_http import send
 from harness.signing import now, plain, sha256_hex
+from harness.waiting import wait_until
 
 READ = ["GetObject", "ListObjects"]
 READ_WRITE = [*READ, "PutObject", "DeleteObject", "ListParts", "AbortMultiPartUpload"]
@@ -126,6 +127,19 @@ def test_a_bad_token_gets_the_error_of_oss(app):
     app.admin("role", "revoke", "AppRole")
     with oss_refused(403, "InvalidSecurityToken"):
         bucket_for(app, keys).get_object("file")
+
+
+def test_an_expired_token_gets_the_error_of_oss(store, bucket):
+    """A token of a service account ends with that account, which spares the wait of 15 minutes."""
+    keys = Keys(random_name("brief"), "secret-of-brief")
+    minio_admin(store).add_service_account(**vars(keys), expiration=(now() + timedelta(seconds=8)).isoformat())
+    session = temporary(keys.client(store, "sts").get_session_token())
+    oss, s3 = oss_bucket(store, bucket, session, token=session.token), session.client(store)
+    oss.put_object("file", b"text")
+    wait_until(lambda: code_of(s3.list_buckets) == "ExpiredToken", "the token expires")
+    with oss_refused(403, "SecurityTokenExpired"):
+        oss.delete_object("file")
+    assert oss_bucket(store, bucket).object_exists("file")
 
 
 def test_a_bad_call_gets_the_error_of_alibaba(app):
