@@ -77,6 +77,10 @@ impl RefererRules {
     pub fn checked_xml(body: &[u8]) -> Result<String, S3Error> {
         let mut root = ROOT.parse(body)?;
         root.set_default("AllowTruncateQueryString", "true");
+        // The SDK for Go clears a list by sending one empty entry. Terraform would show that entry as a difference.
+        for list in &mut root.children {
+            list.children.retain(|pattern| !pattern.text.trim().is_empty());
+        }
         let xml = root.to_xml();
         Self::parse(xml.as_bytes())?;
         Ok(xml)
