@@ -3,12 +3,14 @@
 `follow(heading, words)` runs the code block that is under that heading and contains those words. The tests use the
 same paths and addresses as the manual. systemd runs the processes, with the units in deploy/systemd."""
 
+import json
 import re
 import shutil
 
 import pytest
 
 from harness import manual
+from harness.file_access import UNATTENDED_SFTP, folder_policy, recent_rclone
 from harness.machines import Machine
 from harness.releases import NEW, OLD
 
@@ -67,6 +69,40 @@ def test_the_first_start_and_the_first_accounts(new_machine):
     machine.follow(accounts, "account create")
     assert "is attached to user 'alice'" in machine.follow(accounts, "user create")
     assert '"email":"sales@example.org"' in machine.follow("The admin API")
+
+
+def test_the_units_of_rclone_serve_sftp_and_ftp(server):
+    shutil.copy(recent_rclone(), server.root / "local/bin")
+    (server.home / "policy.json").write_text(json.dumps(folder_policy()))
+    server.run("cairn admin user create acme; cairn admin policy create acme --document policy.json")
+    server.run("cairn admin policy attach acme --user acme")
+    key = json.loads(server.run("cairn admin key create --user acme --json"))
+    server.profile += f"export AWS_ACCESS_KEY_ID={key['access_key']} AWS_SECRET_ACCESS_KEY={key['secret_key']}"
+    server.profile += UNATTENDED_SFTP
+    server.run(f"{CURL} -X PUT http://127.0.0.1:9000/inbox")
+
+    def upload(heading, port):
+        server.wait_for(f": < /dev/tcp/127.0.0.1/{port}")
+        server.run("head -c 1M /dev/urandom > report.csv")
+        assert "Failure" not in server.follow(heading, "report.csv")
+        server.run(f"{CURL} http://127.0.0.1:9000/inbox/acme/report.csv | cmp - report.csv")
+
+    server.follow("Serve SFTP", "systemctl")
+    upload("Serve SFTP", 2022)
+    server.run("systemctl restart cairn-sftp")  # `sftp` would refuse a new host key
+    upload("Serve SFTP", 2022)
+    server.follow("Serve FTP", "systemctl")
+    upload("Serve FTP", 2121)
+
+    def ftp(folder="inbox/acme", secret=key["secret_key"]):
+        return f"curl -sS --user {key['access_key']}/{folder}:{secret} ftp://127.0.0.1:2121"
+
+    server.run(f"{ftp()}/report.csv | cmp - report.csv")
+    assert server.run(f"{ftp()}/ --list-only").split() == ["report.csv"]
+    assert "530" in server.run(f"! {ftp(secret='mistyped')}/")
+    assert "RETR response: 551" in server.run(f"! {ftp('photos')}/cat.jpg")
+    server.run("cairn admin quota set --bucket inbox --objects 1")
+    assert "450" in server.run(f"! {ftp()}/ -T cat.jpg")
 
 
 def test_the_service_is_confined_and_comes_back_after_it_hangs(server):

@@ -54,7 +54,9 @@ def test_the_unpacked_binary_stores_and_returns_an_object(kind, unpacked, own_se
 @pytest.mark.parametrize(("kind", "binary"), [("tar", "/usr/local/bin/cairn"), ("deb", "/usr/bin/cairn")])
 def test_the_units_start_the_installed_binary_and_none_is_enabled(kind, binary, unpacked):
     units = unpacked[kind] / "lib/systemd/system"
-    assert sorted(path.name for path in units.iterdir()) == [f"cairn-{role}.service" for role in ROLES]
+    assert {path.name for path in units.iterdir()} == {f"cairn-{name}.service" for name in (*ROLES, "ftp", "sftp")}
+    for protocol in ("ftp", "sftp"):
+        assert f'--auth-proxy "{binary} auth-proxy"' in (units / f"cairn-{protocol}.service").read_text()
     for role in ROLES:
         start = f"ExecStart={binary} {role} --config /etc/cairn/{role}.toml"
         assert start in (units / f"cairn-{role}.service").read_text().splitlines()
