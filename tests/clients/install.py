@@ -24,6 +24,8 @@ HERE = Path(__file__).resolve().parent
 NPM_DIRECTORY = CACHE / "npm"
 CONSOLE_NPM_DIRECTORY = CACHE / "npm-console"
 GO_DIRECTORY = CACHE / "go-driver"
+OSS_GO_DIRECTORY = CACHE / "oss-go-driver"
+OSS_NPM_DIRECTORY = CACHE / "npm-oss"
 JAVA_DIRECTORY = CACHE / "java-driver"
 KAFKA_DIRECTORY = CACHE / "kafka"
 MC_DIRECTORY = CACHE / "mc"
@@ -72,7 +74,7 @@ COMMANDS_OF_PARTS = {
         "/usr/sbin/nginx": "nginx",
         f"/usr/lib/{platform.machine()}-linux-gnu/libnss_wrapper.so": "libnss-wrapper",
     },
-    "oss": CLIENTS,
+    "oss": {**CLIENTS, **BROWSER, **NODE, "go": "golang-go", "sftp": "openssh-client", "fusermount3": "fuse3"},
     "hadoop": JAVA,
     "brokers": {
         **SMALL_BROKERS,
@@ -107,6 +109,7 @@ COMMANDS_OF_PARTS = {
         "/usr/sbin/dnsmasq": "dnsmasq-base",
         "qemu-x86_64": "qemu-user",
         "systemd-analyze": "systemd",
+        "sftp": "openssh-client",
     },
     "kubernetes": {**CONTAINER_RUNTIME, "go": "golang-go", "promtool": "prometheus"},
 }
@@ -122,6 +125,7 @@ def main(parts):
     # Compiling mc would take too long for `core`.
     failed += install_mc() if "core" in parts and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
+    failed += install_oss_sdks() if "oss" in parts else []
     if {"check", "console"} & set(parts) and shutil.which("npm"):
         failed += install_javascript(CHECKOUT / "src" / "console", CONSOLE_NPM_DIRECTORY)
     failed += install_keycloak() if "console" in parts and shutil.which("mvn") else []
@@ -131,7 +135,7 @@ def main(parts):
         failed += built(KAFKA_DIRECTORY, HERE / "kafka_broker", fetch_jars)
     failed += install_seaweedfs() if {"faults", "migration"} & set(parts) else []
     failed += install_minio() if {"migration", "console", "bench"} & set(parts) else []
-    failed += install_rclone() if {"migration", "bench"} & set(parts) else []
+    failed += install_rclone() if {"migration", "bench", "oss", "containers"} & set(parts) else []
     failed += install_mc() if "migration" in parts else []
     if "migration" in parts and shutil.which("npm"):
         failed += install_javascript(HERE / "azurite", AZURITE_DIRECTORY)
@@ -153,6 +157,12 @@ def install_sdks():
     failed += install_python_packages("requirements-old.txt", OLD_BOTO3_DIRECTORY)
     failed += install_keycloak() if shutil.which("mvn") else []
     return failed + install_opentofu() + install_mc() + install_minio()
+
+
+def install_oss_sdks():
+    """Installs Alibaba's SDKs for browsers and for Go. Returns error texts."""
+    failed = install_javascript(HERE / "oss" / "js", OSS_NPM_DIRECTORY) if shutil.which("npm") else []
+    return failed + (built(OSS_GO_DIRECTORY, HERE / "oss" / "go", build_go) if shutil.which("go") else [])
 
 
 def install_kubernetes():

@@ -1,4 +1,4 @@
-"""Runs the recipes of docs/start/hadoop.md with HDFS, DistCp and Spark."""
+"""Runs the recipes of docs/start/hadoop.md and from-oss.md with HDFS, DistCp and Spark."""
 
 import hashlib
 import json
@@ -35,6 +35,7 @@ class Hadoop:
         own = {"http://127.0.0.1:9000": store.endpoint, "ACCESS_KEY": store.access_key, "SECRET_KEY": store.secret_key}
         places = ("hadoop.tmp.dir", "mapreduce.jobtracker.staging.root.dir")
         more = "".join(f"<property><name>{name}</name><value>{folder / name}</value></property>" for name in places)
+        more += manual.block("Hadoop's OSS connector", language="xml", replace=own)
         own["</configuration>"] = f"{more}</configuration>"
         (folder / "core-site.xml").write_text(manual.block("Configure S3A", language="xml", replace=own))
         self.java = ["java", "-cp", f"{folder}:{CLASS_PATH}"]
@@ -110,6 +111,31 @@ def test_distcp_copies_from_hdfs_follows_its_changes_and_copies_back(hadoop, hdf
     assert copy_to_cairn() == large
 
     hadoop.run(manual.block("Copy back to HDFS", replace={"hdfs://namenode:8020": hdfs}))
+    hadoop.run(f"hadoop fs -get {hdfs}/restored restored")
+    restored = tmp_path / "restored"
+    found = {str(path.relative_to(restored)): path.read_bytes() for path in restored.rglob("*") if path.is_file()}
+    assert digests(found) == digests(files)
+    assert (restored / "empty folder").is_dir()
+
+
+def test_distcp_copies_to_oss_and_back_together_with_objects_of_boto3(hadoop, hdfs, tmp_path, seeded_random):
+    sizes = {"large": 101 * MIB, "empty": 0, "a b+c%20": 10, "day=1/part-0": 99_999}
+    files = {name: seeded_random.randbytes(size) for name, size in sizes.items()}
+    (tmp_path / "warehouse/empty folder").mkdir(parents=True)
+    for name, body in files.items():
+        (path := tmp_path / "warehouse" / name).parent.mkdir(exist_ok=True)
+        path.write_bytes(body)
+    hadoop.run(f"hadoop fs -put warehouse {hdfs}/")
+    there, back = manual.block("Hadoop's OSS connector", replace={"hdfs://namenode:8020": hdfs}).splitlines()
+
+    hadoop.run(there)
+    stored = objects_in(hadoop.s3, "lake").items()
+    found = {key.removeprefix("warehouse/"): body for key, body in stored if not key.endswith("/")}
+    assert digests(found) == digests(files)
+
+    files["day=2/from boto3"] = seeded_random.randbytes(MIB)
+    hadoop.s3.put_object(Bucket="lake", Key="warehouse/day=2/from boto3", Body=files["day=2/from boto3"])
+    hadoop.run(back)
     hadoop.run(f"hadoop fs -get {hdfs}/restored restored")
     restored = tmp_path / "restored"
     found = {str(path.relative_to(restored)): path.read_bytes() for path in restored.rglob("*") if path.is_file()}

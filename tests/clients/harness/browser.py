@@ -48,7 +48,8 @@ def open_page(url, directory):
 class Browser:
     """Runs scripts in a headless Chromium, on a page from an origin of its own."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, *own_hosts):
+        self.own_hosts = own_hosts
         self.jobs, self.results = queue.Queue(), queue.Queue()
         self.server = ThreadingHTTPServer((PAGE_HOST, 0), handler_of(self))
         self.server.daemon_threads = True
@@ -59,7 +60,7 @@ class Browser:
     def start(self, tasks):
         """Starts Chromium and the web server of its page. The server runs in the thread pool `tasks`."""
         tasks.submit(self.server.serve_forever)
-        command = [*chromium(self.directory), f"{self.origin}/"]
+        command = [*chromium(self.directory, *self.own_hosts), f"{self.origin}/"]
         self.daemon = Daemon(command, self.directory / "chromium.log", clean_environment(HOME=str(self.directory)))
         return self
 

@@ -1,4 +1,4 @@
-<!-- HDFS, DistCp, S3A and Spark's binding of its committers, for `make hadoop`. Maven only fetches them.
+<!-- HDFS, DistCp, S3A, the OSS connector and Spark's binding of its committers, for `make hadoop`. Maven only fetches them.
      The releases are those of requirements-pyspark.txt and of the Hadoop that this pyspark contains. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -17,6 +17,11 @@
     <dependency>
       <groupId>org.apache.hadoop</groupId>
       <artifactId>hadoop-aws</artifactId>
+      <version>${hadoop.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.hadoop</groupId>
+      <artifactId>hadoop-aliyun</artifactId>
       <version>${hadoop.version}</version>
     </dependency>
     <dependency>
