@@ -10,7 +10,7 @@ use cairn_remotes::{Provenance, printable};
 use cairn_runtime::boxed;
 use cairn_s3::acl::{AccessControlPolicy, RequestedGrantee};
 use cairn_s3::encryption::{DefaultEncryption, RequestedEncryption};
-use cairn_s3::limits::USER_METADATA_BYTES_MAX;
+use cairn_s3::limits::OSS_USER_METADATA_BYTES_MAX;
 use cairn_s3::tagging::{TagHolder, TagSet};
 use cairn_sources::{Entry, ObjectHead, RemoteEncryption, SourceError};
 use cairn_types::record::Record;
@@ -78,8 +78,8 @@ impl Importer {
             Provenance::take(&mut user);
         }
         let size: usize = user.iter().map(|(name, value)| name.len() + value.len()).sum();
-        if size > USER_METADATA_BYTES_MAX {
-            let reason = format!("the user metadata has {size} bytes, and the limit is {USER_METADATA_BYTES_MAX}");
+        if size > OSS_USER_METADATA_BYTES_MAX {
+            let reason = format!("the user metadata has {size} bytes, and the limit is {OSS_USER_METADATA_BYTES_MAX}");
             return Err(ImportError::SetAside(reason));
         }
         let settings = &self.bucket().settings;

@@ -232,11 +232,12 @@ def test_objects_that_cannot_be_kept_are_set_aside_with_their_reason(migrate, ca
         answer.body = re.sub(rb"(<Key>future</Key>.*?<LastModified>)\d{4}", rb"\g<1>2200", answer.body)
 
     bucket, prefix = new_bucket(minio), "p" * 1010 + "/"
-    expected = {"archived": "archived", "future": "future", "metadata": "2048", "far-too-long-a-key": "1024 bytes"}
+    expected = {"archived": "archived", "future": "future", "metadata": "8192", "far-too-long-a-key": "1024 bytes"}
     for key in ["fine", *expected]:
         minio.s3().put_object(Bucket=bucket, Key=key, Body=b"1")
     proxy.refuse(403, "InvalidObjectState", download_of("archived"))
-    proxy.rewrite(lambda _, answer: answer.headers.update({"x-amz-meta-big": "x" * 3000}), about("metadata"))
+    proxy.rewrite(lambda _, answer: answer.headers.update({"x-amz-meta-big": "x" * 8190}), about("metadata"))
+    proxy.rewrite(lambda _, answer: answer.headers.update({"x-amz-meta-big": "x" * 8189}), about("fine"))
     proxy.rewrite(postdate, is_listing)
     migration = migrate.start(proxy, bucket, to=f"{bucket}/{prefix}")
     line = migration.wait()
