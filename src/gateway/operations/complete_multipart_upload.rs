@@ -191,6 +191,9 @@ async fn complete_with_current_parts(
         if let Some(parts) = &stored_parts {
             if request.takes_all_parts {
                 command.parts = parts.listed();
+                if command.parts.is_empty() {
+                    return Err(S3Error::with_message(S3ErrorCode::InvalidPart, "The upload has no parts.").into());
+                }
             }
             bucket.prepare_condition(&command.key, &command.precondition).await?;
             command.acl = acl_to_publish(exchange, bucket, request, parts.upload()).await?;

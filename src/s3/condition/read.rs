@@ -4,6 +4,7 @@ use cairn_types::UnixMillis;
 use cairn_types::s3::ETag;
 
 use super::ETagMatch;
+use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, parse_date};
 
@@ -13,6 +14,8 @@ pub struct ReadConditions {
     pub if_none_match: Option<ETagMatch>,
     pub if_modified_since: Option<UnixMillis>,
     pub if_unmodified_since: Option<UnixMillis>,
+    /// Whether tags match in any case. OSS shows them in upper case, whatever is stored.
+    pub ignores_case: bool,
 }
 
 /// A condition that is not met. Holds the name of its header.
@@ -29,11 +32,24 @@ impl ReadConditions {
     pub(crate) fn of_read(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         let date = |name| Ok::<_, S3Error>(headers.text(name)?.and_then(parse_date));
         Ok(Self {
+            ignores_case: headers.dialect() == Dialect::Oss,
             if_match: etags(headers, "if-match")?,
             if_none_match: etags(headers, "if-none-match")?,
             if_modified_since: date("if-modified-since")?,
             if_unmodified_since: date("if-unmodified-since")?,
         })
+    }
+
+    /// Returns whether a tag of the request stands for the stored tag.
+    pub(crate) fn is_same(&self, sent: &ETag, stored: &ETag) -> bool {
+        sent.matches(stored) || (self.ignores_case && sent.text.eq_ignore_ascii_case(&stored.text))
+    }
+
+    fn is_listed(&self, tags: &ETagMatch, stored: &ETag) -> bool {
+        match tags {
+            ETagMatch::Any => true,
+            ETagMatch::OneOf(tags) => tags.iter().any(|sent| self.is_same(sent, stored)),
+        }
     }
 
     /// Reads the conditions on the source of a copy. Refuses malformed dates: ignoring them would make the write
@@ -72,6 +88,7 @@ impl ReadConditions {
                 .ok_or_else(|| S3Error::invalid_argument(name, text, format!("{name} is not a date"))),
         };
         Ok(Self {
+            ignores_case: headers.dialect() == Dialect::Oss,
             if_match: etags(headers, if_match)?,
             if_none_match: etags(headers, if_none_match)?,
             if_modified_since: date(if_modified_since)?,
@@ -84,14 +101,14 @@ impl ReadConditions {
     pub fn evaluate(&self, etag: &ETag, last_modified: UnixMillis) -> Result<(), UnmetCondition> {
         let seconds = last_modified.seconds();
         match (&self.if_match, self.if_unmodified_since) {
-            (Some(tags), _) if !tags.contains(etag) => return Err(UnmetCondition::Failed("If-Match")),
+            (Some(tags), _) if !self.is_listed(tags, etag) => return Err(UnmetCondition::Failed("If-Match")),
             (None, Some(limit)) if seconds > limit.seconds() => {
                 return Err(UnmetCondition::Failed("If-Unmodified-Since"));
             }
             _ => {}
         }
         match (&self.if_none_match, self.if_modified_since) {
-            (Some(tags), _) if tags.contains(etag) => Err(UnmetCondition::NotModified("If-None-Match")),
+            (Some(tags), _) if self.is_listed(tags, etag) => Err(UnmetCondition::NotModified("If-None-Match")),
             (None, Some(limit)) if seconds <= limit.seconds() => Err(UnmetCondition::NotModified("If-Modified-Since")),
             _ => Ok(()),
         }

@@ -158,9 +158,9 @@ impl IfRange {
     }
 
     /// Returns whether the object meets the condition, so that the range applies.
-    pub fn holds(&self, etag: &ETag, last_modified: UnixMillis) -> bool {
+    fn holds(&self, conditions: &ReadConditions, etag: &ETag, last_modified: UnixMillis) -> bool {
         match self {
-            Self::Tag(tag) => tag.matches(etag),
+            Self::Tag(tag) => conditions.is_same(tag, etag),
             Self::Date(date) => date.seconds() == last_modified.seconds(),
         }
     }
@@ -289,7 +289,9 @@ impl ObjectRead {
     ) -> Result<Selected, S3Error> {
         let whole = ByteRange::whole(object.size);
         let if_range_holds = |read: &Self| {
-            read.if_range.as_ref().is_none_or(|condition| condition.holds(&object.etag, object.last_modified))
+            read.if_range
+                .as_ref()
+                .is_none_or(|condition| condition.holds(&read.conditions, &object.etag, object.last_modified))
         };
         match (self.selection, object.parts_count) {
             (RequestedBytes::Range(range), _) if if_range_holds(self) && self.style.obeys(range, object.size) => {

@@ -43,6 +43,7 @@ def test_head_and_meta_describe_an_object_and_name_their_errors(oss):
     with pytest.raises(oss2.exceptions.NotModified) as unchanged:
         oss.get_object("k", headers={"If-None-Match": f'"{etag}"'})
     assert unchanged.value.request_id
+    assert oss.get_object("k", byte_range=(0, 1), headers={"If-Match": etag, "If-Range": f'"{etag}"'}).read() == b"12"
     assert oss.delete_object("k").status == 204
     assert not oss.object_exists("k")
     with oss_refused(404, "NoSuchKey"):

@@ -180,6 +180,13 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
         Dialect::S3 => (SUB_RESOURCES, PARAMETERS_READ, PARAMETERS_NOT_BUILT),
         Dialect::Oss => (oss_names::sub_resources_of(resource), oss_names::PARAMETERS, oss_names::PARAMETERS_NOT_BUILT),
     };
+    // Without a value, such a parameter would count as an absent header.
+    let is_unknown_header = |name: &str| {
+        oss_names::is_oss(name) && query.is_header_name(name) && !oss_names::is_known_header(&name.to_ascii_lowercase())
+    };
+    if let Some((name, _)) = query.iter().find(|(name, _)| is_unknown_header(name)) {
+        return Err(S3Error::not_implemented_parameter(name));
+    }
     let mut found: Option<&str> = None;
     for (name, value) in query.iter().filter(|(name, _)| !query.is_header_name(name)) {
         if has(sub_resources, name) {
