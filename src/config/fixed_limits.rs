@@ -26,6 +26,8 @@ pub(super) fn section() -> String {
         row("bytes of an object's key", &KEY_BYTES_MAX, PROTOCOL),
         row("bytes of user metadata", &cairn_s3::limits::USER_METADATA_BYTES_MAX, PROTOCOL),
         row("bytes of a request's headers", &cairn_s3::limits::HEADER_SECTION_BYTES_MAX, PROTOCOL),
+        row("bytes of user metadata in OSS", &cairn_s3::limits::OSS_USER_METADATA_BYTES_MAX, "the limit of OSS"),
+        row("bytes of an OSS request's headers", &cairn_s3::limits::OSS_HEADER_SECTION_BYTES_MAX, "twice its metadata"),
         row("bytes of a bucket policy", &cairn_s3::limits::POLICY_BYTES_MAX, PROTOCOL),
         row("keys in a page of a listing", &cairn_s3::limits::LIST_ENTRIES_MAX, PROTOCOL),
         row("tags of an object", &cairn_s3::limits::OBJECT_TAGS_MAX, PROTOCOL),

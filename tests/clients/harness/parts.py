@@ -45,6 +45,8 @@ CORE_SCENARIOS = {
     "test_oss_policy.py::test_roles_and_sessions_take_ram_policies[server]",
     "test_oss_append.py::test_an_append_extends_the_current_version_and_keeps_its_id[server]",
     "test_oss_symlinks.py::test_a_read_needs_the_rights_on_link_and_target[server]",
+    "test_oss_objects.py::test_an_object_of_one_dialect_reads_back_in_the_other",
+    "test_oss_multipart.py::test_the_dialect_of_the_completion_decides_the_smallest_part",
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
     "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
     "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",
