@@ -68,7 +68,7 @@ impl AclForm {
             (Self::Word, Some(word)) => Ok(ShownAcl::Word(grants.owner, word)),
             (Self::Word, None) => {
                 let message = "The ACL has grants that OSS cannot express. Read it with an S3 client, or replace it.";
-                Err(S3Error::with_message(S3ErrorCode::NotImplemented, message))
+                Err(S3Error::with_message(S3ErrorCode::NotExpressible, message))
             }
         }
     }

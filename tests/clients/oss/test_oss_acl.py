@@ -134,7 +134,7 @@ def test_an_acl_of_s3_keeps_its_meaning(s3, oss, bucket, store, other):
         s3.put_bucket_acl(Bucket=bucket, ACL=canned)
         assert (status_of(stranger.list_objects), status_of(stranger.get_object, "key")) == (200, 403)
         assert oss.get_bucket_info().acl.grant == "private"
-        with oss_refused(501, "NotImplemented"):
+        with oss_refused(409, "NotExpressible"):
             oss.get_bucket_acl()
     s3.put_object_acl(Bucket=bucket, Key="key", ACL="public-read-write")
     assert (oss.get_object_acl("key").acl, status_of(stranger.delete_object, "key")) == ("public-read", 403)
