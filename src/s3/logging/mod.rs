@@ -74,7 +74,8 @@ impl LoggingConfiguration {
     /// that it has read, in either dialect, without changing the logs.
     pub fn succeeding(self, old: &Self) -> Self {
         let like_old = Self { layout: old.layout, has_lent_right: old.has_lent_right, ..self.clone() };
-        if like_old == *old {
+        let has_same_keys = self.key_format.unwrap_or_default() == old.key_format.unwrap_or_default();
+        if has_same_keys && like_old == (Self { key_format: self.key_format, ..old.clone() }) {
             Self { has_lent_right: self.has_lent_right || old.has_lent_right, ..like_old }
         } else {
             self
@@ -85,5 +86,22 @@ impl LoggingConfiguration {
     pub fn selects(&self, key: &str) -> bool {
         self.key_prefix.as_ref().is_none_or(|prefix| key.starts_with(prefix))
             && self.key_suffix.as_ref().is_none_or(|suffix| key.ends_with(suffix))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::record::Record;
+
+    use super::{KeyFormat, LogLayout, LoggingConfiguration};
+
+    #[test]
+    fn layout_and_lent_right_are_stored_and_end_with_a_change() {
+        let old = LoggingConfiguration { layout: LogLayout::Oss, has_lent_right: true, ..Default::default() };
+        assert_eq!(old.encode(), "\x58\x02\x60\x01");
+        let same = LoggingConfiguration { key_format: Some(KeyFormat::Simple), ..Default::default() }.succeeding(&old);
+        assert_eq!((same.layout, same.has_lent_right), (LogLayout::Oss, true));
+        let moved = LoggingConfiguration { prefix: "other/".into(), ..Default::default() }.succeeding(&old);
+        assert_eq!((moved.layout, moved.has_lent_right), (LogLayout::Aws, false));
     }
 }

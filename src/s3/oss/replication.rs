@@ -3,6 +3,7 @@
 use cairn_types::record::record;
 use cairn_types::{BucketName, UnixMillis};
 
+use super::bucket::location_of;
 use super::settings::only_in_s3;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::format_http_date;
@@ -244,6 +245,19 @@ pub fn locations_response<'a>(regions: impl IntoIterator<Item = &'a str>) -> Res
     Response::document(xml)
 }
 
-fn location_of(region: &str) -> String {
-    format!("oss-{}", region.strip_prefix("oss-").unwrap_or(region))
+#[cfg(test)]
+mod tests {
+    use cairn_types::record::Record;
+
+    use super::{RequestedRule, RuleLabels};
+
+    #[test]
+    fn the_stored_labels_keep_their_bytes() {
+        let sent = "<ReplicationConfiguration><Rule><Destination><Bucket>copy</Bucket><Location>oss-w</Location>\
+            <TransferType>internal</TransferType></Destination><SyncRole>r</SyncRole>\
+            <RTC><Status>disabled</Status></RTC></Rule></ReplicationConfiguration>";
+        let labels = RequestedRule::parse(sent.as_bytes()).expect("a valid rule").labels;
+        assert_eq!(labels.encode(), "\x0a\x05oss-w\x12\x03ALL\x1a\x08internal\x22\x01r\x2a\x08disabled");
+        assert_eq!(RuleLabels::decode(labels.encode()).ok(), Some(labels));
+    }
 }

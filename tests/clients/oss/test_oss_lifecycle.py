@@ -8,6 +8,7 @@ import alibabacloud_oss_v2 as v2
 import pytest
 from oss2.models import (
     AbortMultipartUpload,
+    BucketCreateConfig,
     BucketLifecycle,
     FilterNot,
     FilterNotTag,
@@ -18,7 +19,6 @@ from oss2.models import (
 )
 
 from conftest import new_bucket_name
-from harness.default_class import put_default_class
 from harness.errors import refused
 from harness.lifecycle import PAST, keys_of, rule, set_rules, walk
 from harness.oss_clients import oss_bucket, oss_refused, oss_v2
@@ -201,7 +201,7 @@ def test_not_spares_the_objects_with_its_prefix_and_its_tag(hasty, aging):
     assert keys_of(hasty.s3(), aging.bucket_name) == ["a/plain", "a/tagged", "b/tagged"]
 
 
-def test_rules_only_move_objects_to_colder_classes_and_a_rewrite_brings_them_back(store, bucket, oss):
+def test_rules_only_move_objects_to_colder_classes_and_a_rewrite_brings_them_back(store, oss):
     def refuse(moves, **more):
         steps = [StorageTransition(days=days, storage_class=name) for name, days in moves.items()]
         with oss_refused(400, "InvalidArgument"):
@@ -214,7 +214,9 @@ def test_rules_only_move_objects_to_colder_classes_and_a_rewrite_brings_them_bac
     assert classes_in(store, oss) == {"cold": "STANDARD_IA"}
     oss.put_object("cold", oss.get_object("cold").read())
     assert classes_in(store, oss) == {"cold": "STANDARD"}
-    assert put_default_class(store, bucket, "GLACIER").status == 200
+    oss.delete_object("cold")
+    oss.delete_bucket()
+    oss.create_bucket(input=BucketCreateConfig("Archive"))
     refuse({"IA": 30})
     refuse({"Archive": 30})
 

@@ -4,11 +4,10 @@ import time
 from email.utils import parsedate_to_datetime
 
 import pytest
-from oss2.models import ReplicationRule
+from oss2.models import BucketCreateConfig, ReplicationRule
 
 from conftest import new_bucket_name, remove_bucket
 from harness.accounts import new_account
-from harness.default_class import put_default_class
 from harness.errors import refused
 from harness.lifecycle import entries_of, keys_of, set_versioning
 from harness.oss_clients import oss_bucket, oss_refused
@@ -70,7 +69,7 @@ def test_rules_of_s3_are_kept_and_shown_if_oss_can_spell_them(s3, bucket, oss, c
     shown = oss.get_bucket_replication().rule_list
     assert [(each.rule_id, each.prefix_list, each.action_list, each.target_bucket_location) for each in shown] == [
         ("s3", ["a/"], ["PUT"], location),
-        (added, None, ["ALL"], location),
+        (added, [], ["ALL"], location),
     ]
     rule["Status"] = "Disabled"
     s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": "r", "Rules": [rule]})
@@ -93,7 +92,7 @@ def test_prefixes_action_and_history_decide_what_is_copied(s3, oss, copies):
     assert sorted(entry["Key"] for entry in entries_of(s3, writes)) == ["a/purged", "b/hidden", "b/hidden"]
 
 
-def test_a_rule_needs_the_right_to_replicate_and_a_source_outside_the_archive(store, bucket, oss, copies):
+def test_a_rule_needs_the_right_to_replicate_and_a_source_outside_the_archive(store, s3, bucket, oss, copies):
     account = new_account(store)
     user, (source, destination) = account.user(), (create_versioned(account.client(store)) for _ in range(2))
     actions = ["s3:PutReplicationConfiguration", "s3:GetReplicationConfiguration"]
@@ -103,7 +102,9 @@ def test_a_rule_needs_the_right_to_replicate_and_a_source_outside_the_archive(st
         add(oss_bucket(store, source, user), "borrowed", destination)
     with oss_refused(404, "NoSuchReplicationConfiguration"):
         oss_bucket(store, source, user).get_bucket_replication()
-    assert put_default_class(store, bucket, "GLACIER").status == 200
+    oss.delete_bucket()
+    oss.create_bucket(input=BucketCreateConfig("Archive"))
+    set_versioning(s3, bucket)
     with oss_refused(400, "InvalidArgument"):
         add(oss, "cold", copies[0])
 
