@@ -7,8 +7,10 @@ import pytest
 from harness.accounts import new_account
 from harness.errors import refused
 from harness.identity import allow, deny, policy
+from harness.kept_data import FOLDER, restore, share_as_in_oss
 from harness.oss_access import acs, ram, status_of
 from harness.oss_clients import oss_bucket, oss_refused
+from harness.waiting import wait_until
 
 
 def user_with(tenant, *statements):
@@ -119,3 +121,21 @@ def test_grants_of_s3_do_not_get_around_a_condition_on_the_acl(store, tenant):
 def test_a_user_policy_with_an_unknown_name_is_refused(tenant, statement):
     with refused(400, "MalformedPolicyDocument"):
         user_with(tenant, statement)
+
+
+def test_ram_policies_and_public_acls_wait_for_the_end_of_the_upgrade(own_server):
+    restore(own_server, FOLDER / "format-1")
+    client = oss_bucket(own_server.start(), "upgraded")
+    client.create_bucket("private")
+    with oss_refused(501, "NotImplemented"):
+        client.put_bucket_acl("public-read")
+    with oss_refused(400, "InvalidPolicyDocument") as caught:
+        client.put_bucket_policy(ram(allow("oss:GetObject", Principal="*")))
+    assert "upgrade" in caught.value.message
+
+    own_server.stop()
+    own_server.extra = ["--finish-upgrade-after", "0s"]
+    client = oss_bucket(own_server.start(), "upgraded")
+    wait_until(lambda: status_of(client.put_bucket_acl, "public-read") == 200, "the upgrade is finished")
+    share_as_in_oss(own_server)
+    assert oss_bucket(own_server, "shared").get_object_acl("open").acl == "public-read-write"
