@@ -90,14 +90,15 @@ def by_put(_, photos, key, data, text, variables):
 
 def by_url(_, photos, key, data, text, variables):
     query, headers = {"callback": text, "callback-var": encoded(json.dumps(variables))}, {"Content-Type": "image/png"}
-    answer = urllib3.request("PUT", photos.sign_url("PUT", key, 60, dict(headers), query), body=data, headers=headers)
+    url = photos.sign_url("PUT", key, 60, dict(headers), query)
+    answer = urllib3.request("PUT", url, body=data, headers=headers, timeout=30)
     return answer.status, answer.headers, answer.data
 
 
 def by_form(server, photos, key, data, text, variables):
     fields = [("key", key), *form_v1(oss_signer(server), document([])), ("callback", text), *variables.items()]
     fields.append(("file", ("file", data, "image/png")))
-    answer = urllib3.request("POST", f"{server.endpoint}/{photos.bucket_name}", fields=fields)
+    answer = urllib3.request("POST", f"{server.endpoint}/{photos.bucket_name}", fields=fields, timeout=30)
     return answer.status, answer.headers, answer.data
 
 

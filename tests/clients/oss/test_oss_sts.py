@@ -172,8 +172,9 @@ def test_all_parameters_may_be_in_the_body(app):
     url, _ = get_signed_url(call, app.keys.access_key, app.keys.secret_key, "JSON", "POST", {})
     request = plain("POST", "/", app.store.host, headers=FORM, body=url.removeprefix("/?").encode())
     assert app.rights(keys_in(json.loads(send(app.store.address, request).body))) == "rwl"
-    longer = request.with_query(("DurationSeconds", "3600"))
-    assert json.loads(send(app.store.address, longer).body)["Code"] == "SignatureDoesNotMatch"
+    renamed = replace(request, body=request.body.replace(b"phone", b"other"))
+    assert json.loads(send(app.store.address, renamed).body)["Code"] == "SignatureDoesNotMatch"
+    assert send(app.store.address, request.with_query(("DurationSeconds", "3600"))).status == 501
 
 
 def acs3(app, action="AssumeRole", minutes=0):
