@@ -115,7 +115,7 @@ impl KeyEdit {
         version.unversioned = self.versioning == VersioningMode::Excluded;
         // Each append changes the order, so the id cannot be the order.
         if version.kind == VersionKind::Appendable && !version.null && draft.has_reached(OBJECT_KINDS_FORMAT)? {
-            version.reserved_id.get_or_insert(version.order.to_reserved_id());
+            version.reserved_id.get_or_insert_with(|| version.order.to_reserved_id());
         }
         version.feed = share.feed(draft, &self.key, version, event);
         self.insert(draft, share, version);

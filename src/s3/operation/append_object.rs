@@ -36,7 +36,7 @@ impl S3Operation for AppendObject {
         let position = text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
         let position =
             position.ok_or_else(|| S3Error::invalid_argument("position", text, "position is not an offset"))?;
-        Ok(Self { put: PutObject::without_callback(request, name)?, position })
+        Ok(Self { put: PutObject::parse(request, name)?, position })
     }
 
     fn bucket(&self) -> Option<&BucketName> {

@@ -87,14 +87,6 @@ impl PutObject {
         self.content_md5.is_some() || self.checksum.is_some()
     }
 
-    /// Reads another kind of write that describes its object with the headers of a PUT.
-    pub(super) fn without_callback(request: RequestParameters<'_>, name: ObjectName) -> Result<Self, S3Error> {
-        if request.headers.has("x-oss-callback") {
-            return Err(S3Error::not_implemented_header("x-oss-callback"));
-        }
-        Self::parse(request, name)
-    }
-
     /// Refuses a request that locks its object but sends no checksum. Otherwise data corrupted in transit could stay
     /// locked for years.
     pub(super) fn refuse_lock_without_checksum(&self) -> Result<(), S3Error> {

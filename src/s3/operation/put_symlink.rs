@@ -34,7 +34,7 @@ impl S3Operation for PutSymlink {
         let target = form_decode(text).ok().and_then(|key| ObjectKey::parse(key.into_owned()).ok());
         let target =
             target.ok_or_else(|| S3Error::invalid_argument(TARGET, text, "The target must be a URL-encoded key."))?;
-        Ok(Self { put: PutObject::without_callback(request, name)?, target })
+        Ok(Self { put: PutObject::parse(request, name)?, target })
     }
 
     fn bucket(&self) -> Option<&BucketName> {

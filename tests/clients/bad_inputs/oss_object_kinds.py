@@ -1,5 +1,6 @@
 """Bad appends, symlinks, copies and restores in the OSS dialect. See table.py."""
 
+import base64
 from collections.abc import Callable
 
 from harness.checksums import md5_base64
@@ -136,7 +137,8 @@ def append_without_a_position(a: Arena) -> Request:
 
 @oss_case(501, "NotImplemented", each={"append": append, "link": link})
 def callback_of_a_write_that_has_none(a: Arena, write: Callable) -> Request:
-    return write(a, "new", "0", ("x-oss-callback", "e30="))
+    callback = b'{"callbackUrl": "http://%b/", "callbackBody": "a=b"}' % a.store.host.encode()
+    return write(a, "new", "0", ("x-oss-callback", base64.b64encode(callback).decode()))
 
 
 @oss_case(400, "InvalidArgument", each={"empty": "", "escape": "%zz", "binary": "%ff", "long": "k" * 1025})

@@ -133,3 +133,18 @@ def test_a_caller_who_may_only_write_learns_no_digest_of_earlier_bytes(store, os
         answer = writer.append_object("log", 3, body)
         assert answer.crc is None and answer.etag != etag
     assert oss.get_object("log").read() == b"pinmore"
+
+
+def test_under_encrypt_all_no_appended_or_copied_plaintext_reaches_a_disk(own_server):
+    own_server.disk_count, own_server.extra = 1, ["--encrypt-all=true"]
+    oss, text, position = oss_bucket(own_server.start(), "logs"), os.urandom(32), 0
+    oss.create_bucket()
+    for count in (1, 5000, 1):
+        position = oss.append_object("log", position, text * count).next_position
+    oss.update_object_meta("log", {SSE: "KMS"})
+    oss.put_symlink("log", "link-in-clear-text")
+    assert oss.get_object("link-in-clear-text").read() == text * 5002
+    own_server.stop()
+    files = [path for path in own_server.directory.rglob("*") if path.is_file() and path.name != "ballast"]
+    assert any(b"link-in-clear-text" in path.read_bytes() for path in files), "the search sees stored data"
+    assert not any(text in path.read_bytes() for path in files)
