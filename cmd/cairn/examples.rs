@@ -200,6 +200,7 @@ const EXAMPLES: &[&str] = &[
     "cairn bench tls --dir /srv/bench --binary-without-tls ./cairn-without-tls",
     "cairn bench events --dir /srv/bench",
     "cairn bench website --dir /srv/bench",
+    "cairn bench oss --dir /srv/bench",
     "cairn bench identity --dir /srv/bench",
     "cairn bench floor --dir /srv/bench",
     "cairn compartment show ledgers",

@@ -44,6 +44,8 @@ pub(crate) enum BenchCommand {
     Delays(DelaysArguments),
     /// Measure the cost of a GET on the website port.
     Website(IdentityArguments),
+    /// Measure the cost of the OSS dialect and of thumbnails. Needs vips and vipsthumbnail.
+    Oss(IdentityArguments),
     /// Measure the same loads with and without TLS, for S3 and between processes.
     Tls(TlsArguments),
     /// Measure the cost of session tokens, groups and transit keys.

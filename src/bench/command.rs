@@ -31,6 +31,7 @@ pub fn run(arguments: BenchArguments) -> Result<()> {
         BenchCommand::Tenants(arguments) => crate::tenants::run(&arguments),
         BenchCommand::Events(arguments) => crate::events::run(&arguments),
         BenchCommand::Website(arguments) => crate::website::run(&arguments),
+        BenchCommand::Oss(arguments) => crate::oss::run(&arguments),
         BenchCommand::Delays(arguments) => crate::delays::run(&arguments),
         BenchCommand::Tls(arguments) => crate::tls_cost::run(&arguments),
         BenchCommand::Identity(arguments) => crate::identity::run(&arguments),

@@ -35,6 +35,7 @@ pub mod limits;
 mod load;
 mod logs;
 mod operation;
+mod oss;
 mod outcome;
 mod payload;
 mod pieces;

@@ -42,6 +42,9 @@ pub const REPLICA_DEFAULTS_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, the cluster stores key services and transit keys, and a version can move to another KMS key.
 pub const TRANSIT_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, a bucket can have styles for pictures.
+pub const STYLES_FORMAT: FormatNumber = FormatNumber(2);
+
 /// From this format on, the logs of metadata nodes count renewals, which reveal a snapshot of a running node.
 pub const RENEWALS_FORMAT: FormatNumber = FormatNumber(2);
 

@@ -9,8 +9,8 @@ use std::path::Path;
 
 use cairn_fragments::limits::LEAD_CACHE_BYTES_DEFAULT;
 use cairn_gateway::limits::{
-    ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT, DOCUMENT_MEMORY_MIN, SELECT_MEMORY_DEFAULT,
-    SELECT_MEMORY_MIN,
+    ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT, DOCUMENT_MEMORY_MIN, IMAGE_MEMORY_DEFAULT,
+    IMAGE_MEMORY_MIN, SELECT_MEMORY_DEFAULT, SELECT_MEMORY_MIN,
 };
 use cairn_http_server::limits::{READ_BUFFER_BYTES_MAX, READ_BUFFER_BYTES_MIN};
 use cairn_metadata::limits::{LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, VOTERS_MAX};
@@ -39,6 +39,7 @@ pub enum Part {
     Documents,
     Archives,
     Select,
+    Images,
     WriteBuffers,
     MetadataLog,
     MetadataQueue,
@@ -64,12 +65,13 @@ pub(super) struct Rule {
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 12] = [
+    pub(super) const ALL: [Self; 13] = [
         Self::Uploads,
         Self::Downloads,
         Self::Documents,
         Self::Archives,
         Self::Select,
+        Self::Images,
         Self::WriteBuffers,
         Self::MetadataLog,
         Self::MetadataQueue,
@@ -81,11 +83,12 @@ impl Part {
 
     pub(super) fn rule(self) -> Rule {
         let (key, least, enough, shares) = match self {
-            Self::Uploads => ("upload-memory", STAGE_BYTES_MIN, STAGE_BYTES_DEFAULT, [10, 0, 0, 16, 16]),
-            Self::Downloads => ("download-memory", MIB, READAHEAD_BYTES_DEFAULT, [4, 0, 0, 6, 8]),
+            Self::Uploads => ("upload-memory", STAGE_BYTES_MIN, STAGE_BYTES_DEFAULT, [8, 0, 0, 12, 16]),
+            Self::Downloads => ("download-memory", MIB, READAHEAD_BYTES_DEFAULT, [3, 0, 0, 6, 8]),
             Self::Documents => ("document-memory", DOCUMENT_MEMORY_MIN, DOCUMENT_MEMORY_DEFAULT, [2, 0, 0, 4, 0]),
             Self::Archives => ("archive-memory", MIB, ARCHIVE_MEMORY_DEFAULT, [2, 0, 0, 4, 0]),
             Self::Select => ("select-memory", SELECT_MEMORY_MIN, SELECT_MEMORY_DEFAULT, [1, 0, 0, 2, 0]),
+            Self::Images => ("image-memory", IMAGE_MEMORY_MIN, IMAGE_MEMORY_DEFAULT, [3, 0, 0, 4, 0]),
             Self::WriteBuffers => ("write-buffer-memory", 16 * MIB, 96 * MIB, [4, 8, 6, 0, 0]),
             Self::MetadataLog => ("metadata-log-memory", 4 * MIB, LOG_BYTES_BEFORE_FLUSH, [3, 12, 0, 0, 0]),
             Self::MetadataQueue => ("metadata-queue-memory", 2 * MIB, PROPOSED_BYTES_MAX, [1, 4, 0, 0, 0]),

@@ -353,6 +353,15 @@ const KEYS: &[Key] = &[
         "memory for the queries of S3 Select, at least 1 MiB for each; when it is full, further queries get SlowDown",
     ),
     one(
+        "image-memory",
+        S3,
+        "size, 8MiB or more",
+        "memory for processing pictures; a picture that needs more than all of it gets 400",
+    ),
+    one("image-threads", S3, "number", "how many pictures are processed at once; by default half of the cores"),
+    one("image-font", S3, "file", "TrueType or OpenType font for text watermarks; without it they get 501"),
+    with_default("true", one("images", S3, "true or false", "whether `x-oss-process` works; if not, it gets 501")),
+    one(
         "metadata-memory",
         MEMBERS,
         "size, 16MiB or more",

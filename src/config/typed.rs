@@ -9,7 +9,7 @@ use anyhow::{Result, bail};
 use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{RootPairSource, Secret};
 use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
-use cairn_gateway::ClientLimits;
+use cairn_gateway::{ClientLimits, ImageSettings};
 use cairn_http_client::OutboundAllow;
 use cairn_http_server::entrance::{ProxyReport, TrustedProxies};
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
@@ -71,6 +71,9 @@ pub struct S3Settings {
     pub any_region: bool,
     /// Patterns of the origins that may use buckets without CORS rules.
     pub cors_origins: Vec<String>,
+    /// `None` if image processing is switched off. The font is read from `image_font` at the start.
+    pub images: Option<ImageSettings>,
+    pub image_font: Option<PathBuf>,
     pub outbound_allow: OutboundAllow,
     pub data_path: DataPathSettings,
     /// Whether clients may send SSE-C keys over plain HTTP.
@@ -438,6 +441,8 @@ impl<'a> Reader<'a> {
             sigv2_url_lifetime_max: sigv2_url_lifetime_max?,
             any_region: any_region?,
             cors_origins: self.resolved.list("cors-origins").to_vec(),
+            images: self.images(),
+            image_font: self.resolved.one("image-font").map(PathBuf::from),
             data_path: data_path?,
             insecure_sse_c: insecure_sse_c?,
             limits: limits?,
@@ -493,6 +498,15 @@ impl<'a> Reader<'a> {
                  `cairn cluster init` wrote",
             );
         }
+    }
+
+    fn images(&mut self) -> Option<ImageSettings> {
+        let threads = match self.resolved.one("image-threads") {
+            Some(text) => self.faults.ok_or_add("image-threads", value::number(text, 1))? as usize,
+            None => std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).max(1)),
+        };
+        let memory_bytes = self.memory.bytes(Part::Images);
+        self.required("images", value::boolean)?.then_some(ImageSettings { threads, memory_bytes, font: None })
     }
 
     fn client_limits(&mut self) -> Option<ClientLimits> {

@@ -35,6 +35,7 @@ use hyper::body::Incoming;
 
 use crate::archive_memory::ArchiveMemory;
 use crate::callbacks::Callbacks;
+use crate::images::Images;
 use crate::leaving::Leaving;
 use crate::metrics::Metrics;
 use crate::pipeline::{ConsoleConnection, ConsolePort, HttpDate, MinioPages, answer, answer_console, answer_visitor};
@@ -60,6 +61,7 @@ struct Core {
     answers: AnswerMemory,
     archive_memory: ArchiveMemory,
     select_memory: Arc<SelectMemory>,
+    images: Option<Images>,
     minio_pages: OnceLock<Box<dyn MinioPages>>,
     request_ids: RequestIdSource,
     date: HttpDate,
@@ -93,6 +95,7 @@ impl Gateway {
             documents: DocumentMemory::new(settings.limits.document_memory_bytes),
             archive_memory: ArchiveMemory::new(settings.limits.archive_memory_bytes),
             select_memory: SelectMemory::new(settings.limits.select_memory_bytes),
+            images: settings.images.clone().map(|images| Images::new(&context.clock, images)),
             minio_pages: OnceLock::new(),
             request_ids: RequestIdSource::new(&context.entropy),
             date: HttpDate::default(),
@@ -330,6 +333,11 @@ impl Gateway {
 
     pub(crate) fn select_memory(&self) -> &Arc<SelectMemory> {
         &self.0.select_memory
+    }
+
+    /// Returns `None` if image processing is switched off.
+    pub(crate) fn images(&self) -> Option<&Images> {
+        self.0.images.as_ref()
     }
 
     pub(crate) fn minio_pages(&self) -> Option<&dyn MinioPages> {

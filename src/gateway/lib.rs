@@ -37,6 +37,7 @@ mod archive;
 mod archive_memory;
 mod callbacks;
 mod gateway;
+mod images;
 mod leaving;
 pub mod limits;
 mod metrics;
@@ -50,5 +51,6 @@ mod steps;
 
 pub use access_log::AccessLog;
 pub use gateway::{Gateway, Port};
+pub use images::ImageSettings;
 pub use pipeline::{ConsolePort, MinioPage, MinioPages, Visit};
 pub use settings::{ClientLimits, GatewaySettings, GatewaySettingsError};

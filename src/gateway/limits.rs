@@ -64,6 +64,17 @@ pub const ARCHIVE_PUBLISHES_AT_ONCE: usize = 32;
 /// Maximum number of input bytes for one step of gzip decompression. A step also ends after about 32 KiB of output.
 pub const INFLATE_STEP_BYTES: usize = 32 * KIB as usize;
 
+/// Largest default memory for pictures. Enough to resize the largest PNG that OSS takes.
+pub const IMAGE_MEMORY_DEFAULT: u64 = 2_048 * MIB;
+/// Least memory for pictures. Enough for one of half a megapixel.
+pub const IMAGE_MEMORY_MIN: u64 = 8 * MIB;
+/// Most requests for pictures that wait or run. One caller may have half of them, which is enough for a gallery.
+pub const IMAGE_REQUESTS_MAX: usize = 256;
+/// Longest work on one picture. The usual recipes take a few seconds on the largest result.
+pub const IMAGE_WORK_MAX: Duration = Duration::from_secs(20);
+/// The bytes that `image/info` reads first. It reads more if the metadata of a JPEG is longer.
+pub const IMAGE_HEADER_BYTES: u64 = 64 * KIB;
+
 /// Largest default memory for the queries of SelectObjectContent. Enough for 100 Parquet columns with usual pages.
 pub const SELECT_MEMORY_DEFAULT: u64 = 512 * MIB;
 /// Minimum memory for queries. Enough for one query over bzip2, or over records of the largest size.

@@ -13,6 +13,7 @@ use cairn_s3::cors::DefaultOrigins;
 use cairn_s3::limits::PUT_BYTES_MAX;
 
 use crate::access_log::AccessLog;
+use crate::images::ImageSettings;
 use crate::limits::{ARCHIVE_MEMORY_DEFAULT, CONNECTIONS_DEFAULT, DOCUMENT_MEMORY_DEFAULT, SELECT_MEMORY_DEFAULT};
 
 #[derive(Clone, Debug)]
@@ -24,6 +25,7 @@ pub struct GatewaySettings {
     pub(crate) default_origins: DefaultOrigins,
     pub(crate) connections_max: usize,
     pub(crate) limits: ClientLimits,
+    pub(crate) images: Option<ImageSettings>,
     pub(crate) insecure_sse_c: InsecureSseC,
     pub(crate) entrance: Entrance,
     pub(crate) access_log: Option<Arc<dyn AccessLog>>,
@@ -94,6 +96,7 @@ impl GatewaySettings {
             default_origins: DefaultOrigins::default(),
             connections_max: CONNECTIONS_DEFAULT,
             limits: ClientLimits::default(),
+            images: None,
             insecure_sse_c: InsecureSseC::default(),
             entrance: Entrance::default(),
             access_log: None,
@@ -172,6 +175,13 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_limits(mut self, limits: ClientLimits) -> Self {
         self.limits = limits;
+        self
+    }
+
+    /// `None` switches image processing off.
+    #[must_use]
+    pub fn with_images(mut self, images: Option<ImageSettings>) -> Self {
+        self.images = images;
         self
     }
 

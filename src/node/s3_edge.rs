@@ -2,6 +2,7 @@
 //! garbage collector, the gateway and the admin listener. The roles `gateway` and `server` share them.
 
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +13,9 @@ use cairn_config::{Common, DataPathSettings, S3Settings};
 use cairn_console::Console;
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
 use cairn_events::TargetOutlets;
-use cairn_gateway::{Gateway, GatewaySettings, Port};
+use cairn_gateway::{Gateway, GatewaySettings, ImageSettings, Port};
 use cairn_http_server::entrance::Entrance;
+use cairn_images::Font;
 use cairn_jobs::{Job, Overview, Runner, Seat};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_model::limits::CATALOG_WAIT_MAX;
@@ -122,6 +124,7 @@ pub(super) struct Listeners {
     s3: Arc<dyn Listener>,
     website: Option<Arc<dyn Listener>>,
     entrance: Entrance,
+    image_font: Option<Font>,
     access_log: Option<Arc<BufferedLog>>,
     pub(super) admin: Arc<AdminPort>,
     pub(super) console: Option<ConsoleListener>,
@@ -144,6 +147,7 @@ impl Listeners {
                 None => None,
             },
             entrance: Entrance { tls: tls.map(|tls| tls.shown_as("s3")), proxies: settings.proxies.clone() },
+            image_font: settings.image_font.as_deref().map(read_font).transpose().context("image-font")?,
             access_log: settings
                 .access_log
                 .clone()
@@ -191,6 +195,9 @@ pub(super) async fn start_edge(
 
     let settings = gateway_settings(&edge.region, &edge.settings)?
         .with_entrance(listeners.entrance.clone())
+        .with_images(
+            edge.settings.images.clone().map(|images| ImageSettings { font: listeners.image_font.clone(), ..images }),
+        )
         .with_access_log(listeners.access_log.clone().map(|log| log as _));
     let model_settings = edge.model_settings(listeners.s3.local_address()?);
     let components =
@@ -397,6 +404,11 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_limits(settings.limits)
         .with_connections_max(super::descriptors::fitting_connections(settings.connections_max))?;
     Ok(checked)
+}
+
+fn read_font(path: &Path) -> Result<Font> {
+    let file = cairn_runtime::files::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    Font::parse(file).with_context(|| format!("{} is not a TrueType or OpenType font", path.display()))
 }
 
 /// Starts a replicator. Returns the future that stops the replicator.

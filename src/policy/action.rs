@@ -104,6 +104,9 @@ actions! {
         GetBucketWebsite "s3:GetBucketWebsite";
         PutBucketWebsite "s3:PutBucketWebsite";
         DeleteBucketWebsite "s3:DeleteBucketWebsite";
+        GetStyle "s3:GetStyle";
+        PutStyle "s3:PutStyle";
+        DeleteStyle "s3:DeleteStyle";
         GetLifecycleConfiguration "s3:GetLifecycleConfiguration";
         PutLifecycleConfiguration "s3:PutLifecycleConfiguration";
         GetReplicationConfiguration "s3:GetReplicationConfiguration";

@@ -21,7 +21,14 @@ pub struct ByteBudget {
 
 /// Bytes taken from a budget. Dropping the permit gives them back.
 #[derive(Debug)]
-pub struct BytePermit(#[allow(dead_code, reason = "held for its drop")] OwnedSemaphorePermit);
+pub struct BytePermit(OwnedSemaphorePermit);
+
+impl BytePermit {
+    /// Gives back all bytes beyond `bytes`.
+    pub fn shrink_to(&mut self, bytes: u64) {
+        drop(self.0.split(self.0.num_permits().saturating_sub(bytes.div_ceil(UNIT_BYTES) as usize)));
+    }
+}
 
 impl ByteBudget {
     /// Creates a budget of `bytes`, rounded up to whole KiB.

@@ -185,6 +185,13 @@ pub const LIFECYCLE_BODY_BYTES_MAX: usize = 4 * MIB as usize;
 pub const CONFIGURATION_BODY_BYTES_MAX: usize = 64 * KIB as usize;
 /// Largest body of `SelectObjectContent`. Its query has up to 256 KiB, and XML can write a quote in six bytes.
 pub const SELECT_BODY_BYTES_MAX: usize = (6 * 256 + 8) * KIB as usize;
+
+/// Longest body of ProcessObject. The longest recipe and the longest key fit.
+pub const PROCESS_BODY_BYTES_MAX: usize = 8 * 1_024;
+/// Most styles of a bucket, as on OSS.
+pub const STYLES_MAX: usize = 50;
+/// Longest name of a style, as on OSS.
+pub const STYLE_NAME_BYTES_MAX: usize = 63;
 /// Longest delimiter of fields or records in a query's formats: two characters of any script.
 pub const SELECT_DELIMITER_BYTES_MAX: usize = 8;
 /// Size of the URL-encoded body of a call to IAM or STS. A policy of 40 KiB fits, even if every byte is escaped.

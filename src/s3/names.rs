@@ -251,6 +251,7 @@ pub(crate) const PARAMETERS_READ: &[&str] = &[
     "version-id-marker",
     "versionId",
     "x-id",
+    "x-oss-process",
 ];
 
 /// Parameters that are valid only in a GET of an object. Only tests need this list. The router treats them like unknown

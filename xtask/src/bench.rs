@@ -38,6 +38,8 @@ pub(crate) fn bench(places: &Places, arguments: &[String]) -> Result<()> {
     measure(&binary, "tenants", &directory, &[])?;
     measure(&binary, "events", &directory, &[])?;
     measure(&binary, "website", &directory, &[])?;
+    packages::ensure_vips()?;
+    measure(&binary, "oss", &directory, &[])?;
     measure(&binary, "delays", &directory, &[])?;
     measure(&binary, "identity", &directory, &[])?;
     clients::measure(places, &binary, "console", &directory)?;

@@ -60,6 +60,15 @@ pub(crate) fn ensure_python() -> Result<()> {
     install(&[Need { name: "python with venv", is_met: has_python(), packages }, xz])
 }
 
+/// Installs the program with which the benchmarks compare thumbnails.
+pub(crate) fn ensure_vips() -> Result<()> {
+    install(&[Need {
+        name: "vips",
+        is_met: succeeds(Command::new("vips").arg("--version")),
+        packages: &["libvips-tools"],
+    }])
+}
+
 fn has_python() -> bool {
     succeeds(Command::new("python3").args(["-c", "import venv, ensurepip"]))
 }

@@ -46,6 +46,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         Operation::PutObject(_) => {
             creates_object(&[Acl, Tags, Storage, Retention, LegalHold, Encryption, CustomerKey, IfMatch, IfNoneMatch])
         }
+        Operation::ProcessObject(_) => creates_object(&[Acl, Tags, Storage, Encryption, IfMatch, IfNoneMatch]),
         Operation::PostObject(_) => {
             creates_object(&[Acl, Tags, Storage, Retention, LegalHold, Encryption, CustomerKey])
         }

@@ -9,7 +9,9 @@ use cairn_s3::response::NoContent;
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
-use crate::steps::bucket_configuration::{Change, actions, by_id, inventory, logging, ownership, replication, tagging};
+use crate::steps::bucket_configuration::{
+    Change, actions, by_id, inventory, logging, ownership, replication, style, tagging,
+};
 
 impl Serve for DeleteBucketConfiguration {
     type Access = DecidedBeforeServing;
@@ -52,6 +54,7 @@ async fn removal(exchange: &Exchange, bucket: &Bucket, delete: &DeleteBucketConf
         }
         BucketConfiguration::Inventory => inventory::removal(exchange, bucket, delete.id.as_deref()).await?,
         BucketConfiguration::OwnershipControls => ownership::removal(bucket),
+        BucketConfiguration::Style => style::removal(bucket, delete.id.as_deref())?,
         BucketConfiguration::Replication => replication::removal(),
         kind => Change::remove(kind),
     })

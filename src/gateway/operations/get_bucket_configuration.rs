@@ -11,7 +11,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
     actions, compartment, cors, default_class, inventory, lifecycle, logging, notification, ownership, policy,
-    replication_state, stored_only, unreadable_document, website,
+    replication_state, stored_only, style, unreadable_document, website,
 };
 
 impl Serve for GetBucketConfiguration {
@@ -65,6 +65,7 @@ async fn response(
         BucketConfiguration::ObjectLock => bucket.object_lock_xml().map(|xml| Response::xml(StatusCode::OK, xml)),
         BucketConfiguration::Notification => notification::response(bucket)?,
         BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
+        BucketConfiguration::Style => Some(style::response(bucket, get.id.as_deref())?),
         BucketConfiguration::Policy => policy::response(bucket),
         BucketConfiguration::PolicyStatus => policy::status_response(bucket),
         BucketConfiguration::Replication => replication_state::rules(exchange, bucket, get).await?,

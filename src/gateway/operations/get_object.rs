@@ -3,7 +3,7 @@
 use cairn_catalog::query::BodyRange;
 use cairn_model::identity::Identity;
 use cairn_s3::notification::Event;
-use cairn_s3::operation::{GetObject, RequestedBytes};
+use cairn_s3::operation::{GetObject, ObjectRead, RequestedBytes};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::ETag;
 
@@ -12,6 +12,7 @@ use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::download::{bytes_of, describe, start_of};
 use crate::steps::encryption::unlocked;
+use crate::steps::image::download_image;
 use crate::steps::read_event::report_read;
 
 impl Serve for GetObject {
@@ -29,11 +30,16 @@ impl Serve for GetObject {
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let read = &self.read;
-        let found = bucket.find_object(&read.key, read.version_id.clone(), download_start(&read.selection)).await?;
+        let found = bucket.find_object(&read.key, read.version_id.clone(), download_start(read)).await?;
         refuse_replaced(exchange, &found.version().facts.etag)?;
         let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
-        let output = describe(bucket, read, &found).await?;
-        let bytes = bytes_of(&found, output.bytes).await?;
+        let (output, bytes) = if let Some(process) = &read.process {
+            download_image(exchange, bucket, read, process, &found).await?
+        } else {
+            let output = describe(bucket, read, &found).await?;
+            let bytes = bytes_of(&found, output.bytes).await?;
+            (output, bytes)
+        };
         report_read(exchange, bucket.configuration(), Event::Get, &read.key, found.named().version());
         Ok(found.reply(Reply::from(output).with_body(bytes)))
     }
@@ -50,8 +56,9 @@ fn refuse_replaced(exchange: &Exchange, etag: &ETag) -> Result<(), S3Error> {
 }
 
 /// Returns the position of the first byte to send, like [`start_of`], for any kind of selection.
-pub(super) fn download_start(selection: &RequestedBytes) -> BodyRange {
-    match selection {
+pub(super) fn download_start(read: &ObjectRead) -> BodyRange {
+    match &read.selection {
+        _ if read.process.is_some() => BodyRange::From(0),
         RequestedBytes::Whole => BodyRange::From(0),
         RequestedBytes::Range(range) => start_of(*range),
         RequestedBytes::Part(number) => BodyRange::FromPart(u32::from(number.get()) - 1),

@@ -11,6 +11,7 @@ use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::download::describe;
 use crate::steps::encryption::{unlocked, unlocked_if_possible};
+use crate::steps::image::download_image;
 use crate::steps::read_event::report_read;
 
 impl Serve for HeadObject {
@@ -28,7 +29,14 @@ impl Serve for HeadObject {
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let read = &self.read;
-        let mut found = bucket.find_object(&read.key, read.version_id.clone(), BodyRange::Nothing).await?;
+        let body = if read.process.is_some() { BodyRange::From(0) } else { BodyRange::Nothing };
+        let mut found = bucket.find_object(&read.key, read.version_id.clone(), body).await?;
+        if let Some(process) = &read.process {
+            let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
+            let (output, _) = download_image(exchange, bucket, read, process, &found).await?;
+            report_read(exchange, bucket.configuration(), Event::Head, &read.key, found.named().version());
+            return Ok(found.reply(HeadObjectOutput { head: output.head }));
+        }
         // The answer has no body, so the data key is needed only to decrypt the checksum.
         match read.checksum_mode {
             ChecksumMode::Enabled => found = unlocked(exchange, found, read.customer_key.as_ref()).await?,

@@ -43,6 +43,7 @@ mod post_bucket_logging;
 mod post_bucket_replication;
 mod post_object;
 mod preflight;
+mod process_object;
 mod put_bucket_acl;
 mod put_bucket_configuration;
 mod put_object;

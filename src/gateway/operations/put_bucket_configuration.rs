@@ -12,7 +12,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, ret
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
     Change, actions, compartment, cors, default_class, inventory, lifecycle, logging, notification, ownership, policy,
-    replication, stored_only, website,
+    replication, stored_only, style, website,
 };
 use crate::steps::format::require_format;
 
@@ -86,6 +86,9 @@ async fn change_of(
             notification::change(exchange, bucket.configuration(), put, document).await?
         }
         BucketConfiguration::OwnershipControls => ownership::change(bucket.configuration(), document)?,
+        BucketConfiguration::Style => {
+            style::change(exchange, bucket.configuration(), put.id.as_deref(), document).await?
+        }
         BucketConfiguration::Policy => policy::change(exchange, bucket, put, document).await?,
         BucketConfiguration::Referer => {
             // A region that skipped these rules would serve the bucket without them.

@@ -22,6 +22,7 @@ use crate::request::{Answer, Exchange, Notes, Reply};
 use crate::steps::bucket_configuration::unreadable_document;
 use crate::steps::download::{bytes_of, describe};
 use crate::steps::encryption::unlocked;
+use crate::steps::image::download_image;
 
 /// Answers under a configuration that includes every change acknowledged before the request began (E5).
 pub(crate) async fn serve_page(exchange: &Exchange, request: &PageRequest<'_>) -> Result<Answer, S3Error> {
@@ -152,6 +153,12 @@ impl Visit<'_> {
         read: &ObjectRead,
         found: Admitted,
     ) -> Result<Answer, S3Error> {
+        if let Some(process) = &read.process {
+            let found = unlocked(self.exchange, found, None).await?;
+            let (output, bytes) = download_image(self.exchange, bucket, read, process, &found).await?;
+            let reply = if self.is_head() { Reply::from(output) } else { Reply::from(output).with_body(bytes) };
+            return Ok(reply.into_answer(&self.exchange.facts.head()));
+        }
         if self.is_head() {
             check_customer_key(found.version().meta.encryption.as_ref(), None)?;
             return Ok(Reply::from(HeadObjectOutput { head: describe(bucket, read, &found).await?.head })
@@ -170,7 +177,7 @@ impl Visit<'_> {
     }
 
     fn first_bytes(&self, read: &ObjectRead) -> BodyRange {
-        if self.is_head() { BodyRange::Nothing } else { download_start(&read.selection) }
+        if self.is_head() && read.process.is_none() { BodyRange::Nothing } else { download_start(read) }
     }
 
     fn is_head(&self) -> bool {

@@ -32,7 +32,7 @@ use crate::limits::{
 };
 
 /// The caller for whom an answer is kept.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Recipient {
     Account(AccountId),
     Anonymous(IpAddr),
@@ -81,18 +81,15 @@ pub(crate) struct AnswerRoom {
 impl AnswerMemory {
     /// Takes two ninths of the memory for documents. Anonymous callers get a quarter of that.
     pub(crate) fn new(clock: &Clock, document_memory_bytes: u64) -> Self {
-        let share = |capacity: u64, name| {
-            Arc::new(Share {
-                clock: clock.clone(),
-                capacity,
-                budget: ByteBudget::new(capacity).shown_as(name),
-                queues: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
-                quotas: std::array::from_fn(|_| ByteBudget::new(capacity / 2)),
-                unsent: Mutex::default(),
-            })
-        };
+        let share = |capacity, name| Share::new(clock, capacity, name);
         let quarter = document_memory_bytes / 18;
         Self { authenticated: share(3 * quarter, "answer_bytes"), anonymous: share(quarter, "anonymous_answer_bytes") }
+    }
+
+    /// Returns one budget for all callers, because a single picture may need all of it.
+    pub(crate) fn of_images(clock: &Clock, bytes: u64) -> Self {
+        let share = Share::new(clock, bytes, "image_bytes");
+        Self { authenticated: Arc::clone(&share), anonymous: share }
     }
 
     /// Returns a room of zero bytes in the recipient's budget.
@@ -129,6 +126,17 @@ impl Recipient {
 }
 
 impl Share {
+    fn new(clock: &Clock, capacity: u64, name: &'static str) -> Arc<Self> {
+        Arc::new(Self {
+            clock: clock.clone(),
+            capacity,
+            budget: ByteBudget::new(capacity).shown_as(name),
+            queues: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
+            quotas: std::array::from_fn(|_| ByteBudget::new(capacity / 2)),
+            unsent: Mutex::default(),
+        })
+    }
+
     async fn take_in_turn(&self, recipient: Recipient, bytes: u64) -> Vec<BytePermit> {
         let _turn = self.queues[recipient.queue()].lock().await;
         let of_quota = self.take_from(&self.quotas[recipient.queue()], bytes).await;
@@ -179,6 +187,12 @@ impl AnswerRoom {
                 return false;
             }
         }
+    }
+
+    /// Gives back memory, but keeps up to `bytes` of each step by which the room has grown.
+    pub(crate) fn shrink_to(&mut self, bytes: u64) {
+        self.permits.iter_mut().for_each(|permit| permit.shrink_to(bytes));
+        self.bytes = self.bytes.min(bytes);
     }
 
     /// Returns a body that sends `document`, and holds this room until then.

@@ -33,6 +33,8 @@ enum Source<'b> {
     },
     /// The file in a posted form.
     File(FormFile<'b>),
+    /// Bytes that the gateway has made, such as a processed picture.
+    Made(Bytes),
 }
 
 /// The checksums that a body must match, and the algorithm of an additional checksum to compute.
@@ -61,11 +63,20 @@ impl<'b> Payload<'b> {
         Self(Source::File(file))
     }
 
+    pub(crate) fn of_bytes(bytes: Bytes) -> Self {
+        Self(Source::Made(bytes))
+    }
+
+    pub(crate) fn is_from_client(&self) -> bool {
+        !matches!(self.0, Source::Made(_))
+    }
+
     /// Returns the number of bytes that the request announces, if that number is valid.
     pub(crate) fn length(&self) -> Option<u64> {
         match &self.0 {
             Source::Body { headers, proof, .. } => PayloadPlan::len_of(proof, headers).ok()?,
             Source::File(_) => None,
+            Source::Made(bytes) => Some(bytes.len() as u64),
         }
     }
 
@@ -135,6 +146,10 @@ impl<'b> Source<'b> {
                 let plan = PayloadPlan::new(BodyProof::None, &HeaderMap::new(), sent, None)?;
                 Ok((RawBytes::File(Box::new(file)), plan))
             }
+            Self::Made(bytes) => {
+                let headers = HeaderMap::from_iter([(CONTENT_LENGTH, bytes.len().into())]);
+                Ok((RawBytes::Made(Some(bytes)), PayloadPlan::new(BodyProof::None, &headers, sent, None)?))
+            }
         }
     }
 }
@@ -143,6 +158,7 @@ impl<'b> Source<'b> {
 enum RawBytes<'b> {
     Body(&'b mut RequestBody),
     File(Box<FormFile<'b>>),
+    Made(Option<Bytes>),
 }
 
 impl RawBytes<'_> {
@@ -150,6 +166,7 @@ impl RawBytes<'_> {
         match self {
             Self::Body(body) => body.poll_next(context),
             Self::File(file) => file.poll_next(context),
+            Self::Made(bytes) => Poll::Ready(bytes.take().map(Ok)),
         }
     }
 }

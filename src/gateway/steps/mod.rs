@@ -10,6 +10,7 @@ pub(crate) mod download;
 pub(crate) mod encryption;
 pub(crate) mod facts;
 pub(crate) mod format;
+pub(crate) mod image;
 pub(crate) mod listed_metadata;
 pub(crate) mod listing;
 pub(crate) mod new_object;

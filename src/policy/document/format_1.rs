@@ -66,6 +66,9 @@ fn new_bucket_action(statement: &Json) -> Option<&str> {
                 | Action::ListenBucketNotification
                 | Action::GetBucketReferer
                 | Action::PutBucketReferer
+                | Action::GetStyle
+                | Action::PutStyle
+                | Action::DeleteStyle
         )
     };
     actions.filter_map(Json::as_text).find(|text| actions_matching(text).iter().all(is_new))

@@ -36,7 +36,7 @@ const CARRIED: [BucketConfiguration; 8] = [
 
 /// More documents that are copied, once the receiving region has reached [`EVENTS_FORMAT`]. Until then they count as a
 /// difference between the regions, and the rest of the account is still copied.
-const CARRIED_LATER: [BucketConfiguration; 7] = [
+const CARRIED_LATER: [BucketConfiguration; 8] = [
     BucketConfiguration::Referer,
     BucketConfiguration::Website,
     BucketConfiguration::Abac,
@@ -44,6 +44,7 @@ const CARRIED_LATER: [BucketConfiguration; 7] = [
     BucketConfiguration::Analytics,
     BucketConfiguration::IntelligentTiering,
     BucketConfiguration::Metrics,
+    BucketConfiguration::Style,
 ];
 
 record! {

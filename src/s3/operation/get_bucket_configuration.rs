@@ -44,7 +44,7 @@ impl S3Operation for GetBucketConfiguration {
             bucket,
             dialect: request.dialect(),
             kind,
-            id: parameter(if kind == BucketConfiguration::ReplicationProgress { "rule-id" } else { "id" }),
+            id: parameter(kind.id_parameter()),
             continuation_token: parameter("continuation-token"),
         })
     }

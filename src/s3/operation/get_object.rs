@@ -71,6 +71,8 @@ pub struct ObjectRead {
     pub checksum_mode: ChecksumMode,
     /// The customer's key (SSE-C) that decrypts the object.
     pub customer_key: Option<CustomerKey>,
+    /// `x-oss-process`: the answer is a picture that this recipe or style makes of the object.
+    pub process: Option<Box<str>>,
     pub(crate) dialect: Dialect,
     pub(crate) style: ReadStyle,
 }
@@ -90,9 +92,18 @@ impl ObjectRead {
             overrides: ResponseOverrides::parse(request)?,
             checksum_mode: ChecksumMode::parse(request)?,
             customer_key: CustomerKey::of_headers(request.headers)?,
+            process: process(request)?,
             dialect: request.dialect(),
             style: ReadStyle::parse(request)?,
         })
+    }
+}
+
+fn process(request: RequestParameters<'_>) -> Result<Option<Box<str>>, S3Error> {
+    let Some(process) = request.query.nonempty("x-oss-process") else { return Ok(None) };
+    match request.query.nonempty("partNumber") {
+        Some(number) => Err(S3Error::invalid_argument("partNumber", number, "A processed picture has no parts.")),
+        None => Ok(Some(process.into())),
     }
 }
 
@@ -244,8 +255,7 @@ impl ObjectRead {
         object: &ObjectFacts,
         part: impl FnOnce(PartNumber) -> Option<PartFacts>,
     ) -> Result<GetObjectOutput, S3Error> {
-        let verdict = self.conditions.evaluate(&object.etag, object.last_modified);
-        verdict.map_err(|unmet| with_validators(unmet.into(), object))?;
+        self.check_conditions(object)?;
         let selected = self.select(object, part)?;
         let mut head = ResponseHead::new(StatusCode::OK);
         write_standard_headers(&object.headers, &mut head.headers);
@@ -280,6 +290,12 @@ impl ObjectRead {
     /// Returns whether the answer has the object's CRC64-ECMA, if that is known.
     pub fn shows_crc64(&self) -> bool {
         self.dialect == Dialect::Oss
+    }
+
+    /// Fails with `NotModified` or `PreconditionFailed`, as [`Self::answer`] would.
+    pub fn check_conditions(&self, object: &ObjectFacts) -> Result<(), S3Error> {
+        let verdict = self.conditions.evaluate(&object.etag, object.last_modified);
+        verdict.map_err(|unmet| with_validators(unmet.into(), object))
     }
 
     fn select(

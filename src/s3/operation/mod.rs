@@ -63,6 +63,7 @@ mod post_bucket_logging;
 mod post_bucket_replication;
 mod post_object;
 mod preflight;
+mod process_object;
 mod put_bucket_acl;
 mod put_bucket_configuration;
 mod put_object;
@@ -148,6 +149,7 @@ macro_rules! with_operations {
             put_object_legal_hold::{PutObjectLegalHold},
             update_object_encryption::{UpdateObjectEncryption},
             restore_object::{RestoreObject, RestoreObjectOutput},
+            process_object::{ProcessObject, ProcessObjectOutput},
             select_object_content::{SelectObjectContent, SelectObjectContentOutput},
             // Buckets
             create_bucket::{CreateBucket, CreateBucketConfiguration, CreateBucketOutput},

@@ -120,7 +120,11 @@ impl PutObject {
         Ok((put, owner))
     }
 
-    fn read_headers(request: RequestParameters<'_>, bucket: BucketName, key: ObjectKey) -> Result<Self, S3Error> {
+    pub(super) fn read_headers(
+        request: RequestParameters<'_>,
+        bucket: BucketName,
+        key: ObjectKey,
+    ) -> Result<Self, S3Error> {
         if request.headers.has("content-range") {
             return Err(S3Error::not_implemented_header("Content-Range"));
         }

@@ -12,3 +12,4 @@ pub mod replication;
 pub(crate) mod request;
 pub mod rpc;
 mod settings;
+pub mod style;

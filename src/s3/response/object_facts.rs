@@ -33,6 +33,23 @@ pub struct ObjectFacts {
     pub settings: ShownSettings,
 }
 
+impl ObjectFacts {
+    /// Describes a picture that is made from this object. Drops the facts that hold only for the stored bytes.
+    #[must_use]
+    pub fn of_result(mut self, etag: ETag, last_modified: UnixMillis) -> Self {
+        self.headers.content_encoding = None;
+        Self {
+            etag,
+            last_modified,
+            checksum: None,
+            crc64: None,
+            parts_count: None,
+            object_type: ObjectType::Normal,
+            ..self
+        }
+    }
+}
+
 /// How an object was made. Only OSS shows this.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ObjectType {

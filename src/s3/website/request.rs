@@ -27,7 +27,7 @@ pub enum WebsiteRequest<'a> {
     Preflight(PreflightRequest),
 }
 
-/// A GET or HEAD. Its query belongs to the page's scripts, and selects nothing: `?acl` and `?versionId` have no effect.
+/// A GET or HEAD. Apart from `x-oss-process`, its query belongs to the page's scripts: `?versionId` has no effect.
 pub struct PageRequest<'a> {
     pub bucket: BucketName,
     /// `None` for the path `/`.
@@ -37,6 +37,7 @@ pub struct PageRequest<'a> {
     conditions: ReadConditions,
     selection: RequestedBytes,
     if_range: Option<IfRange>,
+    process: Option<Box<str>>,
     /// On the S3 port, the parsed read with all its options.
     parsed: Option<Box<ObjectRead>>,
     dialect: Dialect,
@@ -98,6 +99,7 @@ impl<'a> PageRequest<'a> {
             conditions: ReadConditions::of_read(headers)?,
             selection: range.map_or(RequestedBytes::Whole, RequestedBytes::Range),
             if_range: headers.nonempty("if-range")?.and_then(IfRange::parse),
+            process: process(head.query)?,
             parsed: None,
             dialect: head.dialect,
         })
@@ -127,6 +129,7 @@ impl<'a> PageRequest<'a> {
             conditions: self.conditions.clone(),
             selection: self.selection,
             if_range: self.if_range.clone(),
+            process: self.process.clone(),
             ..self.plain_read_of(key)
         }
     }
@@ -140,6 +143,7 @@ impl<'a> PageRequest<'a> {
             conditions: ReadConditions::default(),
             selection: RequestedBytes::Whole,
             if_range: None,
+            process: None,
             overrides: ResponseOverrides::default(),
             checksum_mode: ChecksumMode::Off,
             customer_key: None,
@@ -147,4 +151,10 @@ impl<'a> PageRequest<'a> {
             dialect: self.dialect,
         }
     }
+}
+
+/// Decodes only this one parameter, because the others may have any form.
+fn process(query: Option<&str>) -> Result<Option<Box<str>>, S3Error> {
+    let pair = query.and_then(|query| query.split('&').find(|pair| pair.starts_with("x-oss-process=")));
+    Ok(Query::parse_in(Dialect::S3, pair)?.nonempty("x-oss-process").map(Box::from))
 }

@@ -69,6 +69,7 @@ pub(super) const SECTIONS: &[Section] = &[
             ),
             counter("cairn_s3_refusals_total", &["code"], "Refused and failed requests, by S3 error code."),
             gauge("cairn_s3_requests_in_flight", &["operation"], "Requests that are being read or answered."),
+            histogram("cairn_image_seconds", &[], "Time to decode, change and encode a picture."),
             histogram(
                 "cairn_s3_first_byte_seconds",
                 &["operation"],
@@ -346,6 +347,9 @@ pub(super) const LIMITS: &[(&str, &str)] = &[
     ("archive_bytes", "Memory for archives that are being unpacked (`archive-memory`)."),
     ("select_bytes", "Memory for the queries of S3 Select (`select-memory`)."),
     ("select_queries", "Running queries of S3 Select."),
+    ("image_bytes", "Memory for pictures, from their files to their unsent results (`image-memory`)."),
+    ("image_threads", "Threads that process pictures (`image-threads`)."),
+    ("image_requests", "Requests for pictures that wait or run."),
     ("access_log_bytes", "Memory for lines that wait for the access log (`access-log-buffer-size`)."),
     ("proposed_bytes", "Memory for metadata commands that wait to be committed (`metadata-queue-memory`)."),
     ("received_call_bytes", "Memory for the calls that a storage node is receiving (`receive-memory`)."),

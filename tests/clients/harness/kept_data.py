@@ -100,11 +100,13 @@ def link_and_append(store: object) -> None:
 
 
 def share_as_in_oss(store: object) -> None:
-    """Stores public ACLs of OSS and a RAM policy. A release that cannot read them closes the bucket."""
+    """Stores a style, public ACLs of OSS and a RAM policy. A release that cannot read them closes the bucket."""
+    style = b"<Style><Content>image/resize,w_400</Content></Style>"
     statement = {"Effect": "Deny", "Principal": ["*"], "Action": "oss:DeleteObject", "Resource": "acs:oss:*:*:*"}
     for request in (
         plain("PUT", "/shared/", store.host, [], [("x-oss-acl", "public-read")]),
         plain("PUT", "/shared/open", store.host, [], [("x-oss-object-acl", "public-read-write")], SMALL),
+        plain("PUT", "/shared/", store.host, [("style", ""), ("styleName", "small")], [], style),
     ):
         assert send(store.address, oss_signer(store).sign(request)).status == 200
     store.s3().put_bucket_policy(Bucket="shared", Policy=json.dumps({"Version": "1", "Statement": [statement]}))

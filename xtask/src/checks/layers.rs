@@ -23,6 +23,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-encryption", 0),
     ("cairn-md5", 0),
     ("cairn-select", 0),
+    ("cairn-images", 0),
     ("cairn-boxed", 0),
     ("cairn-runtime", 1),
     ("cairn-journal", 2),

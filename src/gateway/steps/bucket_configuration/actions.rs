@@ -35,6 +35,7 @@ pub(crate) fn to_read(kind: BucketConfiguration) -> Action {
         | BucketConfiguration::ReplicationLocation
         | BucketConfiguration::ReplicationProgress => Action::GetReplicationConfiguration,
         BucketConfiguration::RequestPayment => Action::GetBucketRequestPayment,
+        BucketConfiguration::Style => Action::GetStyle,
         BucketConfiguration::Tagging => Action::GetBucketTagging,
         BucketConfiguration::Versioning => Action::GetBucketVersioning,
         BucketConfiguration::Website => Action::GetBucketWebsite,
@@ -75,6 +76,7 @@ pub(crate) fn to_set(kind: BucketConfiguration) -> Action {
         | BucketConfiguration::ReplicationLocation
         | BucketConfiguration::ReplicationProgress => Action::PutReplicationConfiguration,
         BucketConfiguration::RequestPayment => Action::PutBucketRequestPayment,
+        BucketConfiguration::Style => Action::PutStyle,
         BucketConfiguration::Tagging => Action::PutBucketTagging,
         BucketConfiguration::Versioning => Action::PutBucketVersioning,
         BucketConfiguration::Website => Action::PutBucketWebsite,
@@ -86,6 +88,7 @@ pub(crate) fn to_remove(kind: BucketConfiguration) -> Action {
     match kind {
         BucketConfiguration::Policy => Action::DeleteBucketPolicy,
         BucketConfiguration::Website => Action::DeleteBucketWebsite,
+        BucketConfiguration::Style => Action::DeleteStyle,
         BucketConfiguration::Metadata | BucketConfiguration::MetadataTable => {
             Action::DeleteBucketMetadataTableConfiguration
         }

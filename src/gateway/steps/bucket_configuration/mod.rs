@@ -17,6 +17,7 @@ pub(crate) mod policy;
 pub(crate) mod replication;
 pub(crate) mod replication_state;
 pub(crate) mod stored_only;
+pub(crate) mod style;
 pub(crate) mod tagging;
 pub(crate) mod website;
 

@@ -33,6 +33,7 @@ const OTHER_NAMES: &[(&str, Action)] = &[
     ("oss:GetBucketReplicationLocation", Action::GetReplicationConfiguration),
     ("oss:GetBucketReplicationProgress", Action::GetReplicationConfiguration),
     ("oss:ListBucketInventory", Action::GetInventoryConfiguration),
+    ("oss:ListStyle", Action::GetStyle),
 ];
 
 /// Names that are only a part of one right here, each with the name of that right. A statement that withholds the part
@@ -46,6 +47,7 @@ const PARTS: &[(&str, &str)] = &[
     ("oss:DeleteBucketPublicAccessBlock", "oss:PutBucketPublicAccessBlock"),
     ("oss:DeleteBucketReplication", "oss:PutBucketReplication"),
     ("oss:DeleteBucketTagging", "oss:PutBucketTagging"),
+    ("oss:PostProcessTask", "oss:PutObject"),
     ("oss:RestoreObjectVersion", "oss:RestoreObject"),
 ];
 

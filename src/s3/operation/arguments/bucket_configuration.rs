@@ -218,6 +218,12 @@ bucket_configurations! {
         put: "PutBucketRequestPayment",
         unset: WhenUnset::BucketOwnerPays,
     }
+    Style "style" {
+        get: "GetStyle",
+        put: "PutStyle",
+        delete: "DeleteStyle",
+        unset: WhenUnset::EmptyDocument("StyleList"),
+    }
     Tagging "tagging" {
         get: "GetBucketTagging",
         put: "PutBucketTagging",
@@ -270,6 +276,15 @@ impl BucketConfiguration {
     /// Returns whether Cairn stores and shows this configuration, but does not act on it.
     pub fn is_stored_only(self) -> bool {
         matches!(self, Self::Abac | Self::Accelerate | Self::Analytics | Self::IntelligentTiering | Self::Metrics)
+    }
+
+    /// Returns the query parameter that selects one of several configurations.
+    pub(crate) fn id_parameter(self) -> &'static str {
+        match self {
+            Self::ReplicationProgress => "rule-id",
+            Self::Style => "styleName",
+            _ => "id",
+        }
     }
 
     /// Returns whether a bucket may have several of these configurations, told apart by ids.

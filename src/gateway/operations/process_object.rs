@@ -1,0 +1,51 @@
+//! `POST /bucket/key?x-oss-process`: processes a picture, and stores the result as a PUT would.
+
+use cairn_catalog::query::BodyRange;
+use cairn_images::SaveAs;
+use cairn_s3::operation::{ProcessObject, ProcessObjectOutput};
+use cairn_s3::{S3Error, S3ErrorCode};
+
+use super::Serve;
+use super::put_object::store;
+use crate::access::{Access, AdmittedReply, AuthorisedBucket, DecidedWhenFound, READ, Right, ServedIn, WhenFound};
+use crate::images::image_refusal;
+use crate::request::{Body, ConditionSource, Exchange, Payload};
+use crate::steps::encryption::unlocked;
+use crate::steps::image::{ImageJob, Processed};
+
+impl Serve for ProcessObject {
+    type Access = DecidedWhenFound;
+    const CONDITION_SOURCE: ConditionSource = ConditionSource::InHead;
+
+    /// The body names the target, so `serve` checks the rights on the target.
+    fn access(&self) -> DecidedWhenFound {
+        let rights = vec![Right::on_version(READ, &self.source.key, self.source.version_id.clone())];
+        DecidedWhenFound { bucket: self.source.bucket.clone(), rights, served_in: ServedIn::AnyRegion }
+    }
+
+    async fn serve(
+        self,
+        exchange: &Exchange,
+        bucket: &mut AuthorisedBucket<WhenFound>,
+        body: Body<'_>,
+    ) -> Result<AdmittedReply<Self::Output>, S3Error> {
+        if exchange.is_presigned() && self.checksums.content_md5.is_none() {
+            let message = "A signed URL for sys/saveas must cover Content-MD5, or its holder could choose any target.";
+            return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
+        }
+        let source = bucket.find_object(&self.source.key, self.source.version_id.clone(), BodyRange::From(0)).await?;
+        let (process, save_as) = SaveAs::split(self.instruction(body.document())?).map_err(image_refusal)?;
+        let mut put = self.into_put(save_as.bucket.clone(), save_as.key.clone());
+        let mut target = put.access().authorise(exchange, None).await?;
+
+        let source = unlocked(exchange, source, None).await?;
+        let job = ImageJob::prepare(exchange, bucket, process, &source).await?;
+        let Processed { file, content_type, room: _room } = job.run().await?;
+        let size = file.len() as u64;
+        put.headers.content_type = Some(content_type.into());
+        let mut exchange = exchange.clone();
+        exchange.renew_deadline();
+        let version_id = Box::pin(store(&exchange, &mut target, put, Payload::of_bytes(file))).await?.version_id;
+        Ok(source.reply(ProcessObjectOutput { bucket: save_as.bucket, key: save_as.key, size, version_id }))
+    }
+}

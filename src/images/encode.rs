@@ -1,0 +1,90 @@
+//! Encodes a result. It gets the source's colour profile, and no other metadata.
+
+use image::codecs::bmp::BmpEncoder;
+use image::codecs::jpeg::JpegEncoder;
+use image::{ExtendedColorType, ImageEncoder, RgbImage};
+
+use crate::decode::Profile;
+use crate::geometry::Size;
+use crate::picture::Picture;
+use crate::{Format, ImageError, webp};
+
+const QUALITY_DEFAULT: u8 = 85;
+/// The palette of a GIF is learnt from every tenth pixel.
+const GIF_SAMPLING: i32 = 10;
+
+type Outcome = Result<(), Box<dyn std::error::Error>>;
+
+/// Returns the memory that [`encode`] needs for a picture of noise, with the picture and the result.
+pub(crate) fn encoding_bytes(size: Size, format: Format) -> u64 {
+    let bytes_per_pixel = match format {
+        Format::Bmp => 3,
+        Format::Gif => 4,
+        Format::Jpeg | Format::Png => 5,
+        Format::WebP => 10,
+    };
+    size.bytes() + size.pixels() * bytes_per_pixel
+}
+
+pub(crate) fn encode(
+    picture: Picture,
+    format: Format,
+    quality: Option<u8>,
+    profile: Profile,
+) -> Result<Vec<u8>, ImageError> {
+    let quality = quality.unwrap_or(QUALITY_DEFAULT);
+    // A buffer that grows is held twice while it moves. Pages that stay unused cost nothing.
+    let mut file = Vec::with_capacity(picture.pixels.len() * 5);
+    let outcome = match format {
+        Format::Jpeg => jpeg(picture, quality, profile, &mut file),
+        Format::Png => png(picture, profile, &mut file),
+        Format::Gif => gif(picture, &mut file),
+        Format::WebP => webp::write(picture, quality, profile, &mut file).map_err(Into::into),
+        Format::Bmp => bmp(picture, &mut file),
+    };
+    outcome
+        .map_err(|cause| ImageError::Picture(format!("The result cannot be written as {}: {cause}", format.name())))?;
+    file.shrink_to_fit();
+    Ok(file)
+}
+
+fn jpeg(picture: Picture, quality: u8, profile: Profile, file: &mut Vec<u8>) -> Outcome {
+    let Size { width, height } = picture.size;
+    let mut encoder = JpegEncoder::new_with_quality(file, quality);
+    if let Some(profile) = profile {
+        encoder.set_icc_profile(profile)?;
+    }
+    let rgb = RgbImage::from_raw(width, height, picture.into_rgb()).expect("a picture has the pixels of its size");
+    Ok(encoder.encode_image(&rgb)?)
+}
+
+fn png(picture: Picture, profile: Profile, file: &mut Vec<u8>) -> Outcome {
+    let mut info = png::Info::with_size(picture.size.width, picture.size.height);
+    info.icc_profile = profile.map(Into::into);
+    let bytes;
+    (info.color_type, bytes) = match picture.is_opaque() {
+        true => (png::ColorType::Rgb, picture.into_rgb()),
+        false => (png::ColorType::Rgba, picture.pixels.into_flattened()),
+    };
+    let mut writer = png::Encoder::with_info(file, info)?.write_header()?;
+    let mut stream = writer.stream_writer_with_size(1 << 16)?;
+    std::io::Write::write_all(&mut stream, &bytes)?;
+    stream.finish()?;
+    Ok(writer.finish()?)
+}
+
+fn gif(mut picture: Picture, file: &mut Vec<u8>) -> Outcome {
+    let (width, height) = (picture.size.width.try_into()?, picture.size.height.try_into()?);
+    // A pixel of a GIF is either opaque or invisible.
+    picture.pixels.iter_mut().filter(|pixel| pixel[3] < 128).for_each(|pixel| *pixel = [0; 4]);
+    let frame = gif::Frame::from_rgba_speed(width, height, picture.bytes_mut(), GIF_SAMPLING);
+    drop(picture);
+    let mut encoder = gif::Encoder::new(file, width, height, &[])?;
+    encoder.write_frame(&frame)?;
+    Ok(encoder.into_inner().map(drop)?)
+}
+
+fn bmp(picture: Picture, file: &mut Vec<u8>) -> Outcome {
+    let Size { width, height } = picture.size;
+    Ok(BmpEncoder::new(file).encode(&picture.into_rgb(), width, height, ExtendedColorType::Rgb8)?)
+}
