@@ -5,6 +5,7 @@ use cairn_catalog::query::BodyRange;
 use cairn_http_server::http1::ResponseBody;
 use cairn_images::limits::FILE_BYTES_MAX;
 use cairn_images::{Font, Header, ImageError, Plan, REVISION, Recipe};
+use cairn_objects::OpenVersion;
 use cairn_s3::operation::{GetObjectOutput, ObjectRead};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::ETag;
@@ -123,19 +124,10 @@ impl<'a> ImageJob<'a> {
     }
 
     async fn describe(&self, place: &QueuePlace<'_>) -> Result<Processed, S3Error> {
-        let size = self.source.size();
-        let mut length = IMAGE_HEADER_BYTES.min(size);
-        loop {
-            let mut room = place.reserve(length).await?;
-            match Header::read(&read_start(self.source, length).await?) {
-                Err(ImageError::Incomplete) if length < size => length = size.min(8 * length),
-                header => {
-                    let file = Bytes::from(header.map_err(image_refusal)?.to_json(size));
-                    room.shrink_to(file.len() as u64);
-                    return Ok(Processed { file, content_type: "application/json", room });
-                }
-            }
-        }
+        let (header, mut room) = read_header(place, self.source).await?;
+        let file = Bytes::from(header.to_json(self.source.size()));
+        room.shrink_to(file.len() as u64);
+        Ok(Processed { file, content_type: "application/json", room })
     }
 
     /// The tag has 40 digits, because some clients would compare one of 32 with the MD5 of the body.
@@ -177,7 +169,20 @@ fn check_file(object: &Admitted) -> Result<(), S3Error> {
     Ok(object.check_readable().map_err(CallFailure::from)?)
 }
 
-async fn read_start(object: &Admitted, length: u64) -> Result<Vec<u8>, S3Error> {
+/// Reads as much of a file as its header needs. Also returns the memory that this has taken.
+pub(super) async fn read_header(place: &QueuePlace<'_>, object: &OpenVersion) -> Result<(Header, AnswerRoom), S3Error> {
+    let size = object.size().min(FILE_BYTES_MAX);
+    let mut length = IMAGE_HEADER_BYTES.min(size);
+    loop {
+        let room = place.reserve(length).await?;
+        match Header::read(&read_start(object, length).await?) {
+            Err(ImageError::Incomplete) if length < size => length = size.min(8 * length),
+            header => return Ok((header.map_err(image_refusal)?, room)),
+        }
+    }
+}
+
+async fn read_start(object: &OpenVersion, length: u64) -> Result<Vec<u8>, S3Error> {
     let (mut file, mut stream) = (Vec::with_capacity(length as usize), object.stream(0..length));
     while let Some(piece) = stream.next().await {
         file.extend_from_slice(&piece.map_err(CallFailure::from)?);
