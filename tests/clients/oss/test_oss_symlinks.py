@@ -1,10 +1,12 @@
 """Symlinks: made in the OSS dialect, and followed in both."""
 
+import io
 import time
 from contextlib import closing
 
 import alibabacloud_oss_v2 as v2
 import pytest
+from PIL import Image
 
 from harness.accounts import new_account
 from harness.errors import refused
@@ -178,3 +180,11 @@ def test_links_and_appendable_objects_wait_for_the_end_of_an_upgrade(own_server)
         oss.put_symlink("target", "link")
     with oss_refused(501, "NotImplemented"):
         oss.append_object("log", 0, b"one")
+
+
+def test_a_picture_is_processed_through_a_link(oss):
+    file = io.BytesIO()
+    Image.new("RGB", (40, 20)).save(file, "PNG")
+    oss.put_object("picture", file.getvalue())
+    oss.put_symlink("picture", "link")
+    assert Image.open(io.BytesIO(oss.get_object("link", process="image/resize,w_10").read())).size == (10, 5)
