@@ -71,13 +71,13 @@ def rule(number: int, kind: str, condition: dict, **redirect: object) -> v2.Rout
 class OriginHandler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.server.requests.append((f"{self.command} {self.path}", self.headers))
-        self.server.before_answer()
         status, headers, body = self.server.files.get(urlsplit(self.path).path, (404, {}, b""))
         self.send_response(status)
         for name, value in {"Content-Length": len(body), "ETag": '"5f3a-b"', **headers}.items():
             self.send_header(name, value)
         self.end_headers()
         if self.command == "GET":
+            self.server.before_body(self.headers)
             self.wfile.write(body)
 
     def do_HEAD(self) -> None:
@@ -95,7 +95,7 @@ class WebOrigin(ThreadingHTTPServer):
         self.url = f"http://{host}:{self.server_port}/"
         self.files: dict[str, tuple[int, dict, bytes]] = {}
         self.requests: list[tuple[str, Message]] = []
-        self.before_answer: Callable[[], object] = lambda: None
+        self.before_body: Callable[[Message], object] = lambda _: None
         Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def __exit__(self, *_: object) -> None:

@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import io
 import os
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -11,6 +12,7 @@ import alibabacloud_oss_v2 as v2
 import oss2
 import pytest
 from oss2.models import BucketReferer, BucketWebsite, Condition, Redirect, RoutingRule
+from PIL import Image
 
 from conftest import new_bucket_name
 from harness.accounts import admin_cli
@@ -99,7 +101,7 @@ def test_first_readers_share_one_copy_and_a_write_in_the_meantime_wins(site, ori
     origin.put("raced", "shared")
     mirror(site.oss, origin.url)
     released = Event()
-    origin.before_answer = lambda: released.wait(30)
+    origin.before_body = lambda _: released.wait(30)
     with ThreadPoolExecutor(9) as pool:
         bodies = pool.map(lambda key: read(site, key), ["shared"] * 8 + ["raced"])
         wait_until(lambda: "GET /raced" in origin.lines(), "the copy has begun")
@@ -108,6 +110,26 @@ def test_first_readers_share_one_copy_and_a_write_in_the_meantime_wins(site, ori
         assert list(bodies) == [b"from origin"] * 8 + [b"new"]
     assert (sorted(origin.lines()), read(site, "raced")) == (["GET /raced", "GET /shared"], b"new")
     assert len(site.s3.list_object_versions(**site.at, Prefix="shared")["Versions"]) == 1
+
+
+def test_a_reader_is_served_from_the_origin_while_a_slow_copy_goes_on(site, origin):
+    origin.put("a")
+    mirror(site.oss, origin.url)
+    released = Event()
+    origin.before_body = lambda headers: "range" in headers or released.wait(30)
+    assert (read(site, "a", byte_range=(0, 3)), keys(site)) == (b"from", [])
+    released.set()
+    wait_until(lambda: keys(site) == ["a"], "the copy is stored")
+    assert read(site, "a") == b"from origin"
+
+
+def test_a_visitor_gets_the_thumbnail_of_a_mirrored_picture(site, origin):
+    Image.new("RGB", (40, 20)).save(picture := io.BytesIO(), "PNG")
+    origin.put("a.png", body=picture.getvalue())
+    mirror(site.oss, origin.url, mirror_pass_query_string=True)
+    for ask in (site.ask, site.ask_website_port):
+        assert Image.open(io.BytesIO(ask("/a.png?x-oss-process=image/resize,w_10").body)).size == (10, 5)
+    assert (read(site, "a.png"), origin.lines()[-1]) == (picture.getvalue(), "GET /a.png")
 
 
 def test_a_failing_origin_gives_424_and_nothing_is_stored(site, origin):
