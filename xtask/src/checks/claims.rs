@@ -1,9 +1,10 @@
 //! Checks the S3 reference, `docs/reference/s3*.md`: every row of its tables must name a test that proves the claim,
-//! and every S3 operation in `OPERATIONS` must have a row. The rows of `oss*.md` must name their tests too.
+//! and every S3 operation in `OPERATIONS` must have a row. The pages `oss*.md` are checked too, apart from
+//! their explanatory tables, which have no column of tests.
 //!
 //! The last column of each table lists test files and test functions, each in backticks. A bare file name (`test_x.py`)
-//! refers to `tests/clients`; a path (`chaos/test_x.py`, `src/…/x.rs`) is relative to the checkout. Every row must name
-//! at least one file, and every named file and function must exist.
+//! refers to `tests/clients` or its folder `oss`; a path (`chaos/test_x.py`, `src/…/x.rs`) is relative to the checkout.
+//! Every row must name at least one file, and every named file and function must exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -136,7 +137,8 @@ fn pages(checkout: &Path) -> Result<Vec<String>> {
 
 fn faults_in(page: &str, checkout: &Path, text: &str) -> Vec<String> {
     let mut faults = Vec::new();
-    for line in table_lines(text) {
+    let is_explanatory = |line: &Line| page.contains("/oss") && !line.header.iter().any(|name| name == LAST_COLUMN);
+    for line in table_lines(text).into_iter().filter(|line| !is_explanatory(line)) {
         let place = format!("{page}:{}", line.number);
         match line.claim() {
             Ok(claim) => faults.extend(claim.faults(checkout).into_iter().map(|fault| format!("{place}: {fault}"))),
@@ -241,7 +243,13 @@ impl Claim {
 }
 
 fn path_of(checkout: &Path, file: &str) -> PathBuf {
-    if file.contains('/') { checkout.join(file) } else { checkout.join(SUITES).join(file) }
+    if file.contains('/') {
+        checkout.join(file)
+    } else if file.starts_with("test_oss_") {
+        checkout.join(SUITES).join("oss").join(file)
+    } else {
+        checkout.join(SUITES).join(file)
+    }
 }
 
 /// Returns whether the sources define a function of this name, in Python or in Rust.
