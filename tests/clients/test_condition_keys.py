@@ -11,7 +11,6 @@ from harness.errors import refused
 from harness.forms import body_of, post
 from harness.kept_data import FOLDER, restore
 from harness.raw_http import send
-from harness.releases import format_of
 from harness.signing import plain
 from harness.waiting import wait_until
 
@@ -421,6 +420,7 @@ def test_a_policy_that_format_1_cannot_read_waits_for_the_end_of_the_upgrade(own
     server.stop()
     server.extra = ["--finish-upgrade-after", "0s"]
     server.start()
-    wait_until(lambda: format_of(server.disks()[0]) > 1, "the upgrade is finished")
+    # The disks are marked before the last shard has the format. The list of jobs needs that shard.
+    wait_until(lambda: server.admin.command("job", "list", check=False).returncode == 0, "the upgrade is finished")
     set_policy(server.s3(), "write-once", of_bucket)
     replace(account, admin=admin_cli(server)).policy(of_user)

@@ -216,8 +216,8 @@ impl Cluster {
     }
 
     pub(super) async fn restore(&self, name: &str, seconds: u64) -> Restoring {
-        let (order, cairn_objects::KeepCopy::AtLeast(keep)) =
-            (self.row(name).await.order, Duration::from_secs(seconds));
+        let (order, keep) =
+            (self.row(name).await.order, cairn_objects::KeepCopy::AtLeast(Duration::from_secs(seconds)));
         self.mover.objects.restore(&self.bucket, &key(name), order, keep).await.unwrap()
     }
 
