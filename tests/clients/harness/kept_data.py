@@ -18,11 +18,10 @@ from .deployment import Cluster, Server
 from .kept_events import keep_event_and_website
 from .kept_identities import IDENTITIES_FILE, keep_identities
 from .kept_migrations import keep_migrations
-from .oss_signing import oss_signer
+from .kept_oss import keep_oss
 from .processes import run
-from .raw_http import send
 from .releases import format_of
-from .signing import plain, sha256_hex
+from .signing import sha256_hex
 from .tiers import add_tier, fill_bucket, objects_in, small_server, wait_for_counts
 from .vault import running_vault
 from .waiting import wait_until
@@ -84,32 +83,6 @@ def replicate(store):
     at = {"Bucket": "source", "Key": "replicated"}
     s3.put_object(**at, Body=LARGE, Tagging="a=b")
     wait_for_replica(store, at)
-
-
-def link_and_append(store: object) -> None:
-    """Stores an appendable version that has grown, and a symlink to it."""
-    s3 = store.s3()
-    s3.create_bucket(Bucket="kinds")
-    s3.put_bucket_versioning(Bucket="kinds", VersioningConfiguration={"Status": "Enabled"})
-    for request in (
-        plain("POST", "/kinds/log", store.host, [("append", None), ("position", "0")], body=LARGE),
-        plain("POST", "/kinds/log", store.host, [("append", None), ("position", str(len(LARGE)))], body=SMALL),
-        plain("PUT", "/kinds/link", store.host, [("symlink", None)], [("x-oss-symlink-target", "log")]),
-    ):
-        assert send(store.address, oss_signer(store).sign(request)).status == 200
-
-
-def share_as_in_oss(store: object) -> None:
-    """Stores a style, public ACLs of OSS and a RAM policy. A release that cannot read them closes the bucket."""
-    style = b"<Style><Content>image/resize,w_400</Content></Style>"
-    statement = {"Effect": "Deny", "Principal": ["*"], "Action": "oss:DeleteObject", "Resource": "acs:oss:*:*:*"}
-    for request in (
-        plain("PUT", "/shared/", store.host, [], [("x-oss-acl", "public-read")]),
-        plain("PUT", "/shared/open", store.host, [], [("x-oss-object-acl", "public-read-write")], SMALL),
-        plain("PUT", "/shared/", store.host, [("style", ""), ("styleName", "small")], [], style),
-    ):
-        assert send(store.address, oss_signer(store).sign(request)).status == 200
-    store.s3().put_bucket_policy(Bucket="shared", Policy=json.dumps({"Version": "1", "Statement": [statement]}))
 
 
 def protect_by_default(store):
@@ -319,8 +292,7 @@ def keep(store, tier, vault):
     fill(shrink(store).start().s3())
     replicate(store)
     protect_by_default(store)
-    link_and_append(store)
-    share_as_in_oss(store)
+    keep_oss(store)
     set_quotas(store)
     meter(store)
     age(store, tier)
