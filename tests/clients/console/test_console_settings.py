@@ -2,9 +2,11 @@
 
 import json
 import re
+from datetime import date
 from urllib.parse import quote
 
 import pytest
+from oss2.models import BucketLifecycle, LifecycleExpiration, LifecycleRule
 from playwright.sync_api import expect
 
 from harness.accounts import admin_cli, random_name
@@ -390,3 +392,14 @@ def test_a_new_replication_rule_copies_kms_objects_and_says_when_it_does_not(s3,
     console.sees("leave out objects with a KMS key")
     s3.put_object(Bucket=bucket, Key="left", ServerSideEncryption="aws:kms")
     assert "ReplicationStatus" not in s3.head_object(Bucket=bucket, Key="left")
+
+
+def test_a_setting_that_only_oss_can_express_is_explained_and_can_be_removed(s3, bucket, oss, settings):
+    expiration = LifecycleExpiration(created_before_date=date(2020, 1, 1))
+    oss.put_bucket_lifecycle(BucketLifecycle([LifecycleRule("old", "", expiration=expiration)]))
+    console = settings()
+    console.sees("cannot express CreatedBeforeDate")
+    console.click("Remove: Lifecycle")
+    finish(console, "Remove")
+    with refused(404, "NoSuchLifecycleConfiguration"):
+        s3.get_bucket_lifecycle_configuration(Bucket=bucket)

@@ -1,6 +1,7 @@
 // Shows and changes one document of a bucket. Every change passes `save`, which asks before a risk and before it
 // touches somebody else's change.
 
+import { isError } from "../../api/http.js";
 import { s3 } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { element, serialise } from "../../lib/xml.js";
@@ -8,7 +9,7 @@ import { button } from "../../ui/button.js";
 import { confirmDialog, formDialog } from "../../ui/dialog.js";
 import { textArea } from "../../ui/form.js";
 import { source } from "../../ui/layout.js";
-import { notice, toast } from "../../ui/notice.js";
+import { messageOf, notice, toast } from "../../ui/notice.js";
 import { view } from "../../ui/view.js";
 import { indented, readDocument } from "./document.js";
 import { bind } from "./fields.js";
@@ -54,8 +55,9 @@ export function documentSection(setting) {
     };
     /** @type {import("../../ui/view.js").View} */
     const shown = view({
-      load: (signal) => readDocument(bucket, setting.name, signal),
+      load: (signal) => readDocument(bucket, setting.name, signal).catch(whyOnlyInOss),
       render: (stored) => {
+        if (typeof stored === "string") return onlyInOss({ bucket, setting, reload }, stored);
         const editor = { bucket, setting, stored, reload };
         return isTextOnly(setting, stored) ? summary(editor, TEXT_ONLY) : setting.show(editor);
       },
@@ -63,6 +65,29 @@ export function documentSection(setting) {
     return shown;
   };
   return { ...setting, content };
+}
+
+/** @param {unknown} error is thrown again, unless it says that S3 cannot express the document */
+function whyOnlyInOss(error) {
+  if (!isError(error, "NotExpressible")) throw error;
+  return messageOf(error);
+}
+
+/**
+ * Offers to remove a document that only OSS's clients can read.
+ * @param {Omit<Editor, "stored">} editor
+ * @param {string} reason
+ */
+function onlyInOss(editor, reason) {
+  const { title, removal } = editor.setting;
+  const action = async () => {
+    await write(editor, "", {});
+    await editor.reload();
+    toast(`${title}: removed.`);
+  };
+  const effect = "This removes the whole setting with all its rules. The console cannot show or restore them.";
+  const remove = () => confirmDialog({ title: `Remove “${title}”?`, submit: "Remove", action }, h("p", {}, effect));
+  return stateLine(reason, removal && button("Remove", remove, { label: `Remove: ${title}` }));
 }
 
 const TEXT_ONLY = "The document has a control character, so it can be edited only as text.";
@@ -208,7 +233,7 @@ function textOf(document) {
 }
 
 /**
- * @param {Editor} editor
+ * @param {Omit<Editor, "stored">} editor
  * @param {Element | string} document
  * @param {Stored["headers"]} headers
  */
