@@ -7,7 +7,7 @@ use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
 use cairn_remotes::RemoteError;
 use cairn_runtime::boxed;
 use cairn_s3::oss::replication::RequestedRule;
-use cairn_s3::replication::{BucketArn, ReplicationConfiguration};
+use cairn_s3::replication::{BucketArn, ReplicationConfiguration, ReplicationRule};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{CanonicalId, ClusterId};
 use futures::future::{join_all, try_join_all};
@@ -34,9 +34,8 @@ pub struct Source<'a> {
     pub migrates_from: Option<&'a BucketAddress>,
 }
 
-/// Turns the document of a `PutBucketReplication` into rules. Paused destinations stay paused. A rule keeps its options
-/// if it keeps its id, filter and destination, so that reading a configuration and writing it back changes nothing. A
-/// destination also keeps the owner that was recorded for it.
+/// Turns the document of a `PutBucketReplication` into rules. Paused destinations stay paused. Reading a configuration
+/// and writing it back changes nothing. A destination also keeps the owner that was recorded for it.
 ///
 /// # Errors
 /// `InvalidRequest` if a destination is missing, ambiguous, without versioning, or the source itself.
@@ -52,9 +51,9 @@ pub async fn resolve(
         let (_, Found { address, owner }) = (arns.iter().zip(&found))
             .find(|(arn, _)| **arn == s3.destination.bucket)
             .expect("every ARN has been resolved");
-        let is_same = |old: &&Rule| old.s3.id == s3.id && old.s3.scope == s3.scope && old.destination == *address;
+        let is_same = |old: &&Rule| old.s3.id == s3.id && old.destination == *address;
         let options =
-            source.rules.rules.iter().find(is_same).map_or_else(ExtraOptions::default, |old| old.options.clone());
+            source.rules.rules.iter().find(is_same).map_or_else(ExtraOptions::default, |old| kept_options(old, &s3));
         let earlier = source.rules.rules.iter().find(|old| old.destination == *address);
         let destination_owner = earlier.and_then(|old| old.destination_owner.clone()).or_else(|| owner.clone());
         Rule { destination_owner, ..Rule::new(s3, address.clone(), options) }
@@ -69,6 +68,18 @@ pub async fn resolve(
         Err(error) => return Err(unusable_remote(&error.to_string())),
     }
     Ok(Rules { role: configuration.role, rules, paused: source.rules.paused.clone() })
+}
+
+/// Returns the options that pass from `old` to a rule with the same id and destination.
+fn kept_options(old: &Rule, new: &ReplicationRule) -> ExtraOptions {
+    match old.options.labels {
+        // A rule from OSS keeps its action. S3's document alone says which objects the rule selects.
+        Some(_) if new.selects_markers() => {
+            ExtraOptions { prefixes: Vec::new(), kms_objects: false, ..old.options.clone() }
+        }
+        None if old.s3.scope == new.scope => old.options.clone(),
+        Some(_) | None => ExtraOptions::default(),
+    }
 }
 
 /// The destination of a rule that names it by bucket and location, as OSS does.

@@ -30,13 +30,18 @@ const VERSIONING: Shape = Shape::parent("VersioningConfiguration", &[Shape::text
 
 impl PutBucketConfiguration {
     /// Checks lifecycle rules for a bucket with this default class, and returns the document to store.
-    pub fn read_lifecycle(&self, body: &[u8], bucket_class: StorageClass) -> Result<String, S3Error> {
+    pub fn read_lifecycle(
+        &self,
+        body: &[u8],
+        bucket_class: StorageClass,
+        replaced: Option<&LifecycleConfiguration>,
+    ) -> Result<String, S3Error> {
         match self.dialect {
             Dialect::S3 => {
                 let rules = LifecycleConfiguration::parse(body)?;
                 Ok(LifecycleConfiguration { minimum_size: self.minimum_size, ..rules }.to_stored())
             }
-            Dialect::Oss => lifecycle::to_stored(body, self.overlap, bucket_class),
+            Dialect::Oss => lifecycle::to_stored(body, self.overlap, bucket_class, replaced),
         }
     }
 
@@ -127,6 +132,10 @@ impl GetBucketConfiguration {
         }
         if let Some(rule) = rules.iter().find(|rule| rule.labels.is_some() && !rule.prefixes.is_empty()) {
             return Err(only_in_oss(&format!("the PrefixSet of the replication rule {:?}", rule.s3.id)));
+        }
+        if let Some(rule) = rules.iter().find(|rule| rule.labels.is_some() && rule.kms_objects) {
+            let part = format!("SseKmsEncryptedObjects without a key in the replication rule {:?}", rule.s3.id);
+            return Err(only_in_oss(&part));
         }
         let rules = rules.iter().map(|rule| rule.s3.clone()).collect();
         Ok(Response::xml(StatusCode::OK, ReplicationConfiguration { role: role.to_owned(), rules }.to_xml()))

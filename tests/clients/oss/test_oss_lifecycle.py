@@ -228,3 +228,19 @@ def test_overlapping_rules_with_the_same_action_need_a_header(oss):
         put_rules(oss, inner, outer)
     put_rules(oss, inner, outer, headers={"x-oss-allow-same-action-overlap": "true"})
     assert 'rule-id="inner"' in oss.put_object("a/b/c", b"1").headers["x-oss-expiration"]
+
+
+def test_rules_of_s3_keep_their_smallest_size_when_oss_writes_them_back(hasty, aging):
+    def classes_after_walk():
+        walk(hasty)
+        return classes_in(hasty, aging)
+
+    set_rules(hasty.s3(), aging.bucket_name, rule("cold", Transitions=[{"Days": 1, "StorageClass": "GLACIER"}]))
+    for _ in range(2):
+        put_rules(aging, *aging.get_bucket_lifecycle().rules)
+    aging.put_object("a-small", b"small")
+    aging.put_object("large", bytes(200_000))
+    wait_until(lambda: classes_after_walk()["large"] == "GLACIER", "the large object has moved")
+    assert classes_after_walk()["a-small"] == "STANDARD"
+    put_rules(aging, LifecycleRule("new", "", storage_transitions=[StorageTransition(1, storage_class="Archive")]))
+    wait_until(lambda: classes_after_walk()["a-small"] == "GLACIER", "a new rule moves objects of every size")

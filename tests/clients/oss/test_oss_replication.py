@@ -61,6 +61,30 @@ def test_rules_are_added_and_removed_singly_and_read_back_as_written(s3, bucket,
         oss.get_bucket_replication()
 
 
+def test_an_edit_through_s3_keeps_the_action_and_decides_the_selection(s3, bucket, oss, copies):
+    def shown():
+        (rule,) = oss.get_bucket_replication().rule_list
+        return rule.prefix_list, rule.action_list, rule.sse_kms_encrypted_objects_status
+
+    add(oss, "r", copies[0], prefix_list=["a/b/"], sse_kms_encrypted_objects_status="Disabled")
+    document = s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]
+    document["Rules"][0]["Filter"] = {"Prefix": "a/"}
+    s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration=document)
+    assert shown() == (["a/"], ["ALL"], "Disabled")
+    for prefixes in (["a/"], ["b/", "c/"]):
+        oss.delete_bucket_replication("r")
+        add(oss, "r", copies[0], prefix_list=prefixes, sse_kms_encrypted_objects_status="Enabled")
+        with refused(409, "NotExpressible"):
+            s3.get_bucket_replication(Bucket=bucket)
+        s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration=document)
+        assert shown() == (["a/"], ["ALL"], "Disabled")
+    document["Rules"][0]["DeleteMarkerReplication"] = {"Status": "Disabled"}
+    s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration=document)
+    document["Rules"][0]["DeleteMarkerReplication"] = {"Status": "Enabled"}
+    s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration=document)
+    assert shown() == (["a/"], ["PUT"], "Disabled")
+
+
 def test_rules_of_s3_are_kept_and_shown_if_oss_can_spell_them(s3, bucket, oss, copies):
     rule = {"ID": "s3", "Prefix": "a/", "Status": "Enabled", "Destination": {"Bucket": f"arn:aws:s3:::{copies[0]}"}}
     s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": "r", "Rules": [rule]})

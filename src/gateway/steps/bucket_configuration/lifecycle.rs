@@ -28,6 +28,8 @@ pub(crate) async fn change(
     document: &[u8],
 ) -> Result<Change, S3Error> {
     require_lifecycle_format(exchange, "PutBucketLifecycleConfiguration").await?;
-    let stored = put.read_lifecycle(document, bucket.settings.default_class)?;
+    // An unreadable document can be replaced too.
+    let replaced = stored(bucket).ok().flatten();
+    let stored = put.read_lifecycle(document, bucket.settings.default_class, replaced.as_ref())?;
     Ok(Change::of(put.kind, Configured::stored_lifecycle(stored)?))
 }

@@ -7,6 +7,8 @@
 mod read;
 mod write;
 
+use std::collections::BTreeSet;
+
 use cairn_types::s3::StorageClass;
 
 pub(super) use write::{respell, shown};
@@ -18,6 +20,7 @@ use crate::replication::Switch;
 
 const ROOT: &str = "LifecycleConfiguration";
 const STORED_ROOT: &str = "OssLifecycle";
+const STORED_MINIMUM: &str = "MinimumSize";
 
 /// `x-oss-allow-same-action-overlap`: whether two rules may order the same action for one key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,9 +41,18 @@ impl Overlap {
 }
 
 /// Checks the body of `PutBucketLifecycle`, and returns the document to store.
-pub(super) fn to_stored(body: &[u8], overlap: Overlap, bucket_class: StorageClass) -> Result<String, S3Error> {
-    let root = read::elements(body, ROOT)?;
-    let configuration = read::configuration(&root)?;
+pub(super) fn to_stored(
+    body: &[u8],
+    overlap: Overlap,
+    bucket_class: StorageClass,
+    replaced: Option<&LifecycleConfiguration>,
+) -> Result<String, S3Error> {
+    let root = read::elements(body)?;
+    let mut configuration = read::configuration(&root)?;
+    // OSS's document cannot name S3's smallest size. An edit must not start to archive the smaller objects.
+    if let Some(old) = replaced.filter(|old| !moving_rules(old).is_disjoint(&moving_rules(&configuration))) {
+        configuration.minimum_size = old.minimum_size;
+    }
     refuse_moves_out_of_archive(&configuration.rules, bucket_class)?;
     if overlap == Overlap::Refused {
         refuse_overlap(&configuration.rules)?;
@@ -54,7 +66,13 @@ pub(crate) fn is_stored(document: &[u8]) -> bool {
 }
 
 pub(crate) fn from_stored(document: &[u8]) -> Result<LifecycleConfiguration, S3Error> {
-    read::configuration(&read::elements(document, STORED_ROOT)?)
+    read::configuration(&read::stored_elements(document)?)
+}
+
+/// Returns the ids of the rules that have a transition.
+fn moving_rules(configuration: &LifecycleConfiguration) -> BTreeSet<&str> {
+    let moves = |rule: &&LifecycleRule| !rule.transitions.is_empty() || !rule.noncurrent_transitions.is_empty();
+    configuration.rules.iter().filter(moves).map(|rule| rule.id.as_str()).collect()
 }
 
 fn refuse_moves_out_of_archive(rules: &[LifecycleRule], bucket_class: StorageClass) -> Result<(), S3Error> {
@@ -121,7 +139,17 @@ mod tests {
         let sent = "<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration>\
             <CreatedBeforeDate>1970-01-03T00:00:00Z</CreatedBeforeDate>\
             <ExpiredObjectDeleteMarker>False</ExpiredObjectDeleteMarker></Expiration></Rule></LifecycleConfiguration>";
-        assert_eq!(to_stored(sent.as_bytes(), Overlap::Refused, StorageClass::Standard).as_deref(), Ok(STORED));
+        assert_eq!(to_stored(sent.as_bytes(), Overlap::Refused, StorageClass::Standard, None).as_deref(), Ok(STORED));
+    }
+
+    #[test]
+    fn an_inherited_minimum_size_keeps_its_bytes() {
+        let rule = "<Rule><ID>a</ID><Prefix></Prefix><Status>Enabled</Status>\
+            <Transition><Days>1</Days><StorageClass>IA</StorageClass></Transition></Rule>";
+        let stored = format!("<OssLifecycle>{rule}<MinimumSize>all_storage_classes_128K</MinimumSize></OssLifecycle>");
+        let old = LifecycleConfiguration::from_stored(stored.as_bytes()).expect("valid rules");
+        let sent = format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>");
+        assert_eq!(to_stored(sent.as_bytes(), Overlap::Refused, StorageClass::Standard, Some(&old)), Ok(stored));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use cairn_types::s3::StorageClass;
 
+use super::{ROOT, STORED_MINIMUM, STORED_ROOT};
 use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::lifecycle::{
@@ -46,21 +47,28 @@ const RULE: &[Shape] = &[
     Shape::parent("NoncurrentVersionTransition", &[NONCURRENT_DAYS, CLASS, BY_ACCESS, RETURNS, SMALL_FILES]).repeated(),
 ];
 const RULES: &[Shape] = &[Shape::parent("Rule", RULE).repeated()];
+const STORED: &[Shape] = &[Shape::parent("Rule", RULE).repeated(), Shape::text(STORED_MINIMUM)];
 
-pub(super) fn elements(body: &[u8], root: &'static str) -> Result<Element, S3Error> {
-    Shape::parent(root, RULES).parse(body)
+pub(super) fn elements(body: &[u8]) -> Result<Element, S3Error> {
+    Shape::parent(ROOT, RULES).parse(body)
+}
+
+pub(super) fn stored_elements(document: &[u8]) -> Result<Element, S3Error> {
+    Shape::parent(STORED_ROOT, STORED).parse(document)
 }
 
 pub(super) fn configuration(root: &Element) -> Result<LifecycleConfiguration, S3Error> {
-    if root.children.len() > LIFECYCLE_RULES_MAX {
+    if root.all("Rule").count() > LIFECYCLE_RULES_MAX {
         return Err(too_many("Rule", LIFECYCLE_RULES_MAX));
     }
     let filters = root.children.iter().filter_map(|rule| rule.child("Filter"));
     if filters.flat_map(|filter| filter.all("Not")).count() > LIFECYCLE_EXCLUSIONS_MAX {
         return Err(too_many("Not", LIFECYCLE_EXCLUSIONS_MAX));
     }
-    let rules = root.children.iter().map(rule).collect::<Result<_, _>>()?;
-    let mut configuration = LifecycleConfiguration { rules, minimum_size: MinimumSize::None };
+    let minimum_size = root.text_at(&[STORED_MINIMUM]).map_or(Some(MinimumSize::None), MinimumSize::from_name);
+    let minimum_size = minimum_size.ok_or_else(|| invalid_value(STORED_MINIMUM))?;
+    let rules = root.all("Rule").map(rule).collect::<Result<_, _>>()?;
+    let mut configuration = LifecycleConfiguration { rules, minimum_size };
     configuration.generate_ids();
     configuration.check().map(|()| configuration)
 }

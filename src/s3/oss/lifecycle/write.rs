@@ -2,10 +2,12 @@
 
 use cairn_types::s3::StorageClass;
 
-use super::{ROOT, STORED_ROOT, read};
+use super::{ROOT, STORED_MINIMUM, STORED_ROOT, read};
 use crate::dialect::Dialect;
 use crate::error::S3Error;
-use crate::lifecycle::{Conditions, Expiration, LifecycleConfiguration, LifecycleRule, When, parse_date, write_when};
+use crate::lifecycle::{
+    Conditions, Expiration, LifecycleConfiguration, LifecycleRule, MinimumSize, When, parse_date, write_when,
+};
 use crate::oss::settings::only_in_s3;
 use crate::xml::{Element, XmlWriter};
 
@@ -19,6 +21,9 @@ pub(super) fn stored(root: &Element, configuration: &LifecycleConfiguration) -> 
             write_normalised(&mut xml, child)?;
         }
         xml.close();
+    }
+    if configuration.minimum_size != MinimumSize::None {
+        xml.text(STORED_MINIMUM, configuration.minimum_size.as_str());
     }
     Ok(xml.finish())
 }
@@ -40,7 +45,7 @@ fn write_normalised(xml: &mut XmlWriter, element: &Element) -> Result<(), S3Erro
 /// Returns the answer for rules that are stored in OSS's spelling.
 pub(in crate::oss) fn shown(stored: &[u8]) -> Result<XmlWriter, S3Error> {
     let mut xml = XmlWriter::without_namespace(ROOT);
-    read::elements(stored, STORED_ROOT)?.children.iter().for_each(|rule| rule.write(&mut xml));
+    read::stored_elements(stored)?.all("Rule").for_each(|rule| rule.write(&mut xml));
     Ok(xml)
 }
 
