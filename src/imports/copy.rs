@@ -7,17 +7,19 @@ use cairn_catalog::rows::{Evidence, VersionRow};
 use cairn_objects::ArrivingBytes;
 use cairn_remotes::printable;
 use cairn_runtime::boxed;
-use cairn_sources::{Entry, Extent, ObjectHead, SourceError};
+use cairn_sources::{Entry, Extent, ObjectHead, SourceAddress, SourceError};
 use cairn_types::{ObjectKey, UnixMillis};
 
 use crate::describe::Tags;
 use crate::error::ImportError;
 use crate::importer::Importer;
-use crate::limits::PLANS_MAX;
+use crate::limits::{PLANS_MAX, WHOLE_BYTES_MAX};
 use crate::plan::{Clues, Conflict, Fate, KeyPlan, KeySides, RowFate, listed_as};
+use crate::through::MIRRORED;
 use crate::transfer::{Beginning, Transfer};
 
 const NOT_SERVED: &str = "the source lists the object, but says that it is missing (404) when it is read";
+const LIKE_A_SYMLINK: &str = "the source lists an empty object, but serves another one, as it does for a symlink";
 
 /// The versions of a key that the caller needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -210,6 +212,9 @@ impl<'a> Round<'a> {
             }
             Fate::Copy(_) => match importer.begin(entry).await {
                 Err(SourceError::Missing) if self.is_last => Err(ImportError::SetAside(NOT_SERVED.to_owned())),
+                Err(SourceError::Changed) if self.is_last && importer.is_s3() && entry.size == Some(0) => {
+                    Err(ImportError::SetAside(LIKE_A_SYMLINK.to_owned()))
+                }
                 beginning => self.store(at, beginning?).await,
             },
             Fate::Matched(_) | Fate::Overruled | Fate::LeftOut | Fate::Echo | Fate::Blocked => Ok(()),
@@ -239,7 +244,13 @@ impl<'a> Round<'a> {
             let latest = if self.plan.is_claimed { planned } else { now };
             // The start of the migration is the same for each attempt, so a large body can resume. An origin has none.
             let fallback = if planned == UnixMillis(0) { now } else { planned };
-            placement.date_by(&head, head.modified.unwrap_or(fallback).min(latest));
+            // A mirror's copy is a new object, so lifecycle rules count its days from now.
+            let modified = head.modified.filter(|_| importer.migration().id != MIRRORED);
+            placement.date_by(&head, modified.unwrap_or(fallback).min(latest));
+            // A longer body needs the same order for each attempt, to find its pieces.
+            if matches!(importer.migration().source, SourceAddress::Web(_)) && head.size <= Some(WHOLE_BYTES_MAX) {
+                placement.rank_by(now);
+            }
         }
         let mut transfer = Box::new(Transfer::bare(importer, sides.object_key()?, entry, placement));
         if !entry.is_marker() {

@@ -96,7 +96,7 @@ async fn change_of(
             Change::of(put.kind, Configured::check(bucket.configuration(), put.kind, document)?)
         }
         BucketConfiguration::Replication => Box::pin(replication::change(exchange, bucket, document)).await?,
-        BucketConfiguration::Website => website::change(bucket.configuration(), put, document)?,
+        BucketConfiguration::Website => website::change(exchange, bucket.configuration(), put, document)?,
         kind => Change::of(kind, Configured::check(bucket.configuration(), kind, document)?),
     })
 }

@@ -125,6 +125,11 @@ impl Placement {
         self.order.time = time.0.max(self.floor.map_or(0, |floor| floor.time + 1));
         self.order.index ^= u64::from(Digest128::of(head.size.unwrap_or(0), head.etag.as_bytes()).0 as u32);
     }
+
+    /// Puts a copy from an origin above the deleted copies with the same time, whose orders a replica remembers.
+    pub(crate) fn rank_by(&mut self, fetched: UnixMillis) {
+        self.order.index = (self.order.index & !u64::from(u32::MAX)) + fetched.0;
+    }
 }
 
 /// Counts the slots since 1970. A higher position always means a higher order.

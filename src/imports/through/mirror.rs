@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::query::{BodyRange, LookupTarget};
+use cairn_catalog::query::LookupTarget;
 use cairn_catalog::rows::MigrationId;
 use cairn_model::buckets::{Bucket, Origin};
 use cairn_objects::OpenVersion;
@@ -16,7 +16,7 @@ use crate::ImportError;
 use crate::limits::READER_WAIT_MAX;
 
 /// Marks the copies of all mirror rules. The ids of migrations are random.
-const MIRRORED: MigrationId = MigrationId { number: 1 };
+pub(crate) const MIRRORED: MigrationId = MigrationId { number: 1 };
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Copies {
@@ -49,12 +49,10 @@ impl ReadThrough {
 }
 
 impl Overlay {
-    /// Copies the object first, so that the origin gets a single request, without a range.
+    /// Copies the object first, so that the origin gets a single request, without a range. A HEAD copies too, because
+    /// SDKs compare its `Last-Modified` with that of the following GET.
     #[boxed]
     pub(super) async fn open_with_mirror(&self, lookup: &Lookup) -> Result<Box<OpenVersion>, ThroughError> {
-        if lookup.body == BodyRange::Nothing {
-            return self.open_with_origin(lookup).await;
-        }
         match self.fetch(Cargo::FromOrigin(lookup.key.clone()), READER_WAIT_MAX).await {
             Ok(_) => {
                 self.stored(&lookup.key, LookupTarget::Latest, &lookup.body).await?.ok_or_else(|| lookup.missing())

@@ -37,6 +37,7 @@ pub use self::change::IfMissing;
 use self::flights::Flights;
 pub use self::locate::Attributes;
 pub use self::mirror::Copies;
+pub(crate) use self::mirror::MIRRORED;
 use self::mirror::Mirroring;
 pub use self::read::{Lookup, Purpose};
 use self::removals::Removals;

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import io
 import os
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from threading import Event
@@ -11,17 +12,21 @@ from threading import Event
 import alibabacloud_oss_v2 as v2
 import oss2
 import pytest
-from oss2.models import BucketReferer, BucketWebsite, Condition, Redirect, RoutingRule
+from oss2.models import BucketReferer, BucketWebsite, Condition, Redirect, ReplicationRule, RoutingRule
 from PIL import Image
 
 from conftest import new_bucket_name
 from harness.accounts import admin_cli
+from harness.identity import Tenant, allow, deny
+from harness.lifecycle import set_rules, set_versioning, walk
 from harness.oss_clients import SIGNATURES, crc64, oss_bucket, oss_refused
 from harness.oss_sites import OssSite, SiteServer, WebOrigin, rule
 from harness.waiting import wait_until
 from test_failover import prepare
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
+
+OLD = {"Last-Modified": "Mon, 01 Jan 2018 00:00:00 GMT"}
 
 
 @pytest.fixture(scope="module")
@@ -70,12 +75,74 @@ def test_the_origin_is_asked_once_and_without_the_range(site, origin):
     assert keys(site) == ["a b", "large", "s3", "visit"]
 
 
-def test_a_resumable_download_begins_at_the_origin_and_ends_on_the_copy(site, origin, tmp_path):
+def test_a_resumable_download_asks_the_origin_once(site, origin, tmp_path):
     origin.put("a", body=(body := os.urandom(300_000)))
     mirror(site.oss, origin.url)
     store = oss2.ResumableDownloadStore(root=str(tmp_path))
     oss2.resumable_download(site.oss, "a", str(tmp_path / "a"), multiget_threshold=1, part_size=102_400, store=store)
-    assert ((tmp_path / "a").read_bytes(), origin.lines()) == (body, ["HEAD /a", "GET /a"])
+    assert ((tmp_path / "a").read_bytes(), origin.lines()) == (body, ["GET /a"])
+
+
+def test_a_copy_has_the_time_of_its_fetch_for_head_get_and_lifecycle(server, site, origin):
+    origin.files["/a"] = (200, OLD, b"old")
+    mirror(site.oss, origin.url)
+    set_rules(site.s3, site.name, {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 30}})
+    began = int(time.time())
+    # This reader fails if HEAD and GET disagree on the time.
+    with site.v2.open_file(site.name, "a") as file:
+        assert file.read() == b"old"
+    assert site.oss.head_object("a").last_modified >= began
+    walk(server)
+    assert (keys(site), origin.lines()) == (["a"], ["GET /a"])
+
+
+@pytest.mark.parametrize("action", ["ALL", "PUT"])
+@pytest.mark.parametrize("set_by", ["owner", "operator"])
+def test_a_key_that_is_fetched_again_is_replicated_again(server, site, origin, action, set_by):
+    replica = OssSite(server)
+    for each in (site, replica):
+        set_versioning(each.s3, each.name)
+    if set_by == "owner":
+        mirror(site.oss, origin.url)
+    else:
+        admin_cli(server).call("origin", "set", site.name, origin.url)
+    site.oss.put_bucket_replication(ReplicationRule("r", replica.name, f"oss-{site.oss.region}", action_list=[action]))
+    for body in (b"one", b"two"):
+        origin.files["/a"] = (200, OLD, body)
+        assert read(site, "a") == body
+        wait_until(lambda body=body: keys(replica) and read(replica, "a") == body, "the copy is replicated")
+        site.oss.delete_object("a", params={"versionId": "null"})
+        if action == "ALL":
+            wait_until(lambda: not keys(replica), "the delete is replicated")
+
+
+def test_a_mirror_rule_needs_the_right_to_put_every_key(server, origin):
+    tenant = Tenant(server)
+
+    def bucket_with(*statements):
+        user = tenant.account.user()
+        tenant.account.policy({"Version": "2012-10-17", "Statement": [allow("s3:*BucketWebsite"), *statements]}, user)
+        return oss_bucket(server, tenant.bucket, user)
+
+    for limited in (bucket_with(), bucket_with(allow("s3:PutObject"), deny("s3:PutObject", tenant.objects + ".js"))):
+        limited.put_bucket_website(BucketWebsite("index.html", ""))
+        with oss_refused(403, "AccessDenied"):
+            mirror(limited, origin.url)
+        assert limited.get_bucket_website().rules == []
+    mirror(bucket_with(allow("s3:PutObject", tenant.objects)), origin.url)
+    assert len(limited.get_bucket_website().rules) == 1
+
+
+def test_pass_all_withholds_session_tokens(server, origin):
+    tenant = Tenant(server)
+    origin.put("a")
+    all_headers = oss2.models.RedirectMirrorHeaders(pass_all=True)
+    mirror(oss_bucket(server, tenant.bucket, tenant.account), origin.url, mirror_headers=all_headers)
+    session = tenant.sts.get_session_token()["Credentials"]
+    reader = oss2.Bucket(oss2.Auth(session["AccessKeyId"], session["SecretAccessKey"]), server.endpoint, tenant.bucket)
+    sent = dict.fromkeys(["security-token", "x-acs-security-token"], session["SessionToken"])
+    assert reader.get_object("a", headers=sent).read() == b"from origin"
+    assert session["SessionToken"] not in origin.requests[0][1].values()
 
 
 def test_a_move_from_an_s3_bucket_loses_nothing_and_keeps_new_writes(server, site):

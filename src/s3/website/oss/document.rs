@@ -37,7 +37,7 @@ const REDIRECT: &[Shape] = &[
     Shape::built_only_as("MirrorSNI", "true"),
     Shape::built_only_as("MirrorAllowHeadObject", "true"),
     Shape::built_only_as("MirrorAllowGetImageInfo", "true"),
-    Shape::built_only_as("MirrorUserLastModified", "true"),
+    Shape::built_only_as("MirrorUserLastModified", "false"),
     Shape::built_only_as("MirrorAllowVideoSnapshot", "false"),
     Shape::built_only_as("MirrorIsExpressTunnel", "false"),
     Shape::built_only_as("MirrorPassOriginalSlashes", "false"),
