@@ -213,7 +213,8 @@ impl ConditionValues<'_> {
         let source = CopySource::parse(self.request.header("x-amz-copy-source")?.as_bytes()).ok()?;
         let namespace = source.namespace.as_ref().unwrap_or(&self.caller_namespace);
         let prefix = if namespace.as_str() == self.namespace { String::new() } else { format!("{namespace}:") };
-        Some(format!("{prefix}{}/{}", source.bucket.as_str(), source.key))
+        let key = self.request.overrides.source_key.as_ref().unwrap_or(&source.key);
+        Some(format!("{prefix}{}/{key}", source.bucket.as_str()))
     }
 
     /// Returns the ARN of the request's KMS key, even if the request uses another form, such as an alias. An invalid

@@ -3,7 +3,7 @@
 //! If an object is copied onto itself, the bytes stay in place where possible, and only the metadata is replaced.
 
 use cairn_catalog::reply::Published;
-use cairn_catalog::rows::{EncryptionMode, ObjectMeta, VersionKind, VersioningMode};
+use cairn_catalog::rows::{EncryptionMode, ObjectMeta, VersionKind, VersionRow, VersioningMode};
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::{NewEncryption, shown_encryption};
 use cairn_objects::{PutRequest, ReplaceRequest, StageTarget, Staged};
@@ -13,7 +13,7 @@ use cairn_s3::operation::{CopyMetadata, CopyObject, CopyObjectOutput, CopyTags, 
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
-use cairn_types::s3::{ETag, StandardHeaders};
+use cairn_types::s3::{ETag, ETagKind, StandardHeaders};
 
 use super::Serve;
 use crate::access::{
@@ -75,11 +75,16 @@ async fn copy_object(
         ));
     }
     let mut tries = 1;
+    let mut exchange = exchange.clone();
     loop {
-        match try_copy(exchange, &mut bucket, &mut source, copy, &protection).await {
-            // The source was overwritten during a metadata-only copy, or a bucket's configuration kept changing. Start
-            // again.
-            Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => tries += 1,
+        match try_copy(&exchange, &mut bucket, &mut source, copy, &protection).await {
+            // The source was changed during a copy onto itself, or a bucket's configuration kept changing. Start again.
+            Err(error) if error.code == S3ErrorCode::OperationAborted && tries < VERSION_TRIES_MAX => {
+                tries += 1;
+                exchange.renew_deadline();
+                Box::pin(bucket.authorise_again()).await?;
+                Box::pin(source.authorise_again()).await?;
+            }
             Err(error) => bucket.prepare_restart(error).await?,
             Ok(copied) => return Ok(copied),
         }
@@ -96,11 +101,16 @@ async fn try_copy(
 ) -> Result<CopyObjectOutput, S3Error> {
     let is_update = copy.onto_itself == SelfCopy::Updates && bucket.id() == source.id() && copy.key == copy.source.key;
     let symlinks = if is_update { Symlinks::Keep } else { Symlinks::Follow };
+    if is_update && source.is_migrating() && copy.source.version_id.is_none() {
+        // The shard can notice a racing write only to a version that is stored here.
+        Box::pin(source.find_stored(&copy.key, None)).await?;
+    }
     let found = find_source(exchange, source, &copy.source, &copy.source_conditions, symlinks).await?;
     if !is_update {
         refuse_too_large(found.size())?;
     }
     adopt_source_tags(bucket, source, copy, &found).await?;
+    bucket.check_followed_source(&found).await?;
     let found = unlocked(exchange, found, copy.source_customer_key.as_ref()).await?;
 
     let encryption = new_encryption(exchange, bucket, &copy.settings.encryption).await?;
@@ -177,6 +187,14 @@ fn keeps_encryption(found: &Admitted, new: Option<&NewEncryption>) -> bool {
     }
 }
 
+/// Returns whether `copy` can show the ETag of `source`. The ETag of a body that was written with KMS only looks like
+/// an MD5. Once the object has left KMS, clients such as rclone would compare that ETag and report damage.
+fn can_keep_etag(source: &VersionRow, copy: &Staged) -> bool {
+    let hides_md5 = source.facts.etag.kind == ETagKind::Opaque
+        && source.meta.encryption.as_ref().is_some_and(|row| row.mode != EncryptionMode::Managed);
+    !hides_md5 || copy.measured().opaque_etag.is_some() || source.kind == VersionKind::Symlink
+}
+
 /// One attempt to write the copy, after the source was found and all rights were granted.
 struct Attempt<'a> {
     copy: &'a CopyObject,
@@ -242,7 +260,14 @@ impl Attempt<'_> {
             meta: ObjectMeta { encryption: encryption.map(|new| new.row), ..self.meta(bucket) },
             checksum: None,
         };
-        let published = self.protection.publish(bucket, &request, &staged).await?;
+        let stored = (!self.found.is_foreign()).then(|| self.found.version());
+        let is_of_latest = self.copy.source.version_id.is_none() || (stored.is_some() && self.found.is_latest());
+        let published = if self.is_update && is_of_latest {
+            // An update of attributes must not undo a write that was acknowledged while the bytes were copied.
+            self.protection.publish_over(bucket, &request, &staged, stored).await?
+        } else {
+            self.protection.publish(bucket, &request, &staged).await?
+        };
         let measured = staged.measured();
         let checksum = ObjectChecksum::FullObject(measured.requested_checksum.unwrap_or(measured.crc64_nvme));
         Ok(Copied {
@@ -279,7 +304,7 @@ impl Attempt<'_> {
             return Ok(staged);
         }
         let source = self.found.version();
-        let staged = staged.with_etag(source.facts.etag.clone());
+        let staged = if can_keep_etag(source, &staged) { staged.with_etag(source.facts.etag.clone()) } else { staged };
         Ok(if source.kind == VersionKind::Appendable { staged.appendable() } else { staged })
     }
 

@@ -178,6 +178,9 @@ async fn encrypted_copy(
         return Err(CallFailure::VersionChanged);
     }
     let staged = stage_encrypted_copy(bucket, &request.key, &readable, &encryption).await?;
+    // The ETag of a symlink stands for its target's key, not for its empty body.
+    let staged =
+        if source.meta.symlink_target.is_some() { staged.with_etag(source.facts.etag.clone()) } else { staged };
     Ok(Some(EncryptedCopy { source: source.order, staged, encryption }))
 }
 

@@ -45,13 +45,17 @@ impl Serve for RestoreObject {
                 KeepCopy::Exactly(left.saturating_add(day).min(day.saturating_mul(REPEATED_RESTORE_DAYS_MAX)).max(left))
             }
         };
-        let is_link = version.meta.symlink_target.is_some();
+        if version.meta.symlink_target.is_some() {
+            let message = "The object is a symlink. Restore its target.";
+            let error = S3Error::with_message(S3ErrorCode::InvalidObjectState, message);
+            return Err(error.in_oss(S3ErrorCode::OperationNotSupported));
+        }
         let has_started =
             match retry_on_change!(bucket, |view| bucket.objects().restore(&view, key, version.order, keep))? {
                 Restoring::Started => true,
                 Restoring::Extended => false,
                 Restoring::InProgress => return Err(S3ErrorCode::RestoreAlreadyInProgress.into()),
-                Restoring::NotArchived if !is_link && self.accepts_unmoved(version.meta.class) => false,
+                Restoring::NotArchived if self.accepts_unmoved(version.meta.class) => false,
                 Restoring::NotArchived => return Err(not_archived(version.meta.class)),
             };
         Ok(found.reply(RestoreObjectOutput { has_started, version_id: bucket.shown_id(version.id()) }))

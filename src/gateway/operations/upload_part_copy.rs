@@ -54,6 +54,7 @@ async fn copy_part(
     let mut source_bucket = authorise_copy_source(&exchange, &copy.source, copy.expected_source_owner).await?;
     let source =
         find_source(&exchange, &mut source_bucket, &copy.source, &copy.source_conditions, Symlinks::Follow).await?;
+    bucket.check_followed_source(&source).await?;
     let source = unlocked(&exchange, source, copy.source_customer_key.as_ref()).await?;
 
     let encryption = upload.meta.encryption.as_ref();

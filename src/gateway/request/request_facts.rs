@@ -9,8 +9,8 @@ use cairn_s3::RequestHead;
 use cairn_s3::auth::SignatureFacts;
 use cairn_s3::lock::LegalHold;
 use cairn_s3::tagging::TagSet;
-use cairn_types::UnixMillis;
 use cairn_types::s3::Retention;
+use cairn_types::{ObjectKey, UnixMillis};
 use http::HeaderMap;
 use http::request::Parts;
 
@@ -73,6 +73,8 @@ pub(crate) struct ConditionOverrides {
     /// Conditions treat these headers as if the client had sent them. For example, a rename presents the object's ACL
     /// as `x-amz-acl`.
     pub(crate) stored_headers: Vec<(&'static str, String)>,
+    /// Replaces the key in `x-amz-copy-source`: the target, if that header names a symlink.
+    pub(crate) source_key: Option<ObjectKey>,
     /// The settings of the upload that the request continues. `None` until a decision needs them.
     pub(crate) upload: Option<Arc<UploadValues>>,
     /// The stored object whose settings are in `stored_headers` or `upload`, if the headers that led to these settings

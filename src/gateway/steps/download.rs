@@ -92,7 +92,8 @@ fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found
     let redirect = content.meta.headers.website_redirect.as_ref().and_then(|bytes| std::str::from_utf8(bytes).ok());
     let may_read_tags = || bucket.may_on_version(&Right::on_version(READ_TAGS, key, read.version_id.clone()), version);
     let lock_if_allowed = |action| {
-        let lock = meta.lock.as_ref()?;
+        // The lock of a symlink does not protect the bytes in this answer.
+        let lock = meta.lock.as_ref().filter(|_| found.followed_to().is_none())?;
         let right = Right::on_object(action, key, read.version_id.clone());
         if bucket.may_on_version(&right, version) { Some(lock) } else { None }
     };
@@ -103,6 +104,7 @@ fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found
         replication: shown_replication(bucket.configuration().routes(), key, version, named.deliveries()),
         storage_class: content.meta.class,
         restore: content.restore().map(restore_status),
+        is_readable: found.check_readable().is_ok(),
         website_redirect: redirect.and_then(|text| WebsiteRedirect::parse(text).ok()),
         tag_count: if !meta.tags.is_empty() && may_read_tags() { meta.tags.len() } else { 0 },
         retention: lock_if_allowed(Action::GetObjectRetention).and_then(|lock| lock.retention),

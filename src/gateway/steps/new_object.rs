@@ -2,9 +2,9 @@
 //! [`Protection::publish`] makes the object visible.
 
 use cairn_catalog::reply::Published;
-use cairn_catalog::rows::{ObjectLock, ObjectMeta};
+use cairn_catalog::rows::{ObjectLock, ObjectMeta, VersionRow};
 use cairn_model::buckets::Bucket;
-use cairn_objects::{PutRequest, Staged};
+use cairn_objects::{BucketView, PutRequest, Staged};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::acl::RequestedAcl;
@@ -140,14 +140,41 @@ impl Protection {
         request: &PutRequest,
         staged: &Staged,
     ) -> Result<Published, S3Error> {
-        retry_on_change!(bucket, |view| async {
-            let mut request = request.clone();
-            self.apply_to(bucket, &mut request.meta)?;
-            request.precondition = overwrite::condition(bucket, &request.key, self.overwrite, &request.precondition);
-            bucket.prepare_condition(&request.key, &request.precondition).await?;
-            bucket.objects().put(&view, request, staged).await.map_err(CallFailure::from)
+        retry_on_change!(bucket, |view| self.try_publish(bucket, &view, request, staged))
+            .map_err(|error| overwrite::explain(error, self.overwrite))
+    }
+
+    /// Works like [`Self::publish`], if `latest` is still the key's latest stored version and has the same attributes.
+    /// Otherwise fails with `OperationAborted`.
+    pub(crate) async fn publish_over(
+        &self,
+        bucket: &mut AuthorisedBucket,
+        request: &PutRequest,
+        staged: &Staged,
+        latest: Option<&VersionRow>,
+    ) -> Result<Published, S3Error> {
+        retry_on_change!(bucket, async {
+            bucket.rely_on_stored(&request.key, None, latest);
+            match self.try_publish(bucket, &bucket.view(), request, staged).await {
+                Err(changed @ CallFailure::VersionChanged) => Err(CallFailure::Final(changed.into())),
+                published => published,
+            }
         })
         .map_err(|error| overwrite::explain(error, self.overwrite))
+    }
+
+    async fn try_publish(
+        &self,
+        bucket: &AuthorisedBucket,
+        view: &BucketView,
+        request: &PutRequest,
+        staged: &Staged,
+    ) -> Result<Published, CallFailure> {
+        let mut request = request.clone();
+        self.apply_to(bucket, &mut request.meta)?;
+        request.precondition = overwrite::condition(bucket, &request.key, self.overwrite, &request.precondition);
+        bucket.prepare_condition(&request.key, &request.precondition).await?;
+        Ok(bucket.objects().put(view, request, staged).await?)
     }
 
     /// Sets the owner, the ACL and the lock in `meta`, and applies the bucket's rules for new versions. Call it for

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use cairn_types::s3::ETagKind;
+use cairn_types::s3::{ETagKind, StorageClass};
 
 use crate::dialect::Dialect;
 use crate::error::S3Error;
@@ -63,6 +63,12 @@ pub(crate) fn write_object_headers(head: &mut ResponseHead, object: &ObjectFacts
     head.text("x-oss-storage-class", Dialect::Oss.class_name(object.settings.storage_class));
     if object.object_type == ObjectType::Appendable {
         head.text("x-oss-next-append-position", &object.size.to_string());
+    }
+    let settings = &object.settings;
+    let has_archive_class = matches!(settings.storage_class, StorageClass::Glacier | StorageClass::DeepArchive);
+    if has_archive_class && settings.is_readable && settings.restore.is_none() {
+        // The bytes have not moved. After RestoreObject, clients wait for this header before they read.
+        head.text("x-oss-restore", r#"ongoing-request="false""#);
     }
     if sent.len == object.size {
         head.optional("content-md5", content_md5(object));

@@ -84,6 +84,8 @@ pub struct ShownSettings {
     pub storage_class: StorageClass,
     /// The temporary copy of an archived object.
     pub restore: Option<RestoreStatus>,
+    /// Whether the bytes can be read at present. Only OSS shows this, and only for an archive class.
+    pub is_readable: bool,
     /// Redirect target for website requests to this object.
     pub website_redirect: Option<WebsiteRedirect>,
     /// `None` if no lifecycle rule expires the version, or if the version is noncurrent.
@@ -177,6 +179,7 @@ mod tests {
             expiration: None,
             storage_class: StorageClass::GlacierIr,
             restore: Some(super::RestoreStatus::InProgress),
+            is_readable: false,
             website_redirect: Some(WebsiteRedirect::parse("/x").expect("good")),
             encryption: Some(ShownEncryption::Managed),
             retention: Some(Retention { mode: RetentionMode::Governance, until: UnixMillis(0) }),

@@ -28,9 +28,9 @@ def copy(a: Arena, key: str | None, *headers: Header, **options: object) -> Requ
 
 
 def fill_kinds(s3: object, a: Arena) -> None:
-    """Adds two appendable objects and a link to the locked arena. The object `held-log` has a legal hold."""
+    """Adds two appendable objects to the locked arena. The object `held-log` has a legal hold."""
     fill_locked(s3, a)
-    for request in (append(a, "log", 0), append(a, "held-log", 0), link(a, "link", "log")):
+    for request in (append(a, "log", 0), append(a, "held-log", 0)):
         assert send(a.store.address, request).status == 200
     s3.put_object_legal_hold(Bucket=a.bucket, Key="held-log", LegalHold={"Status": "ON"})
 
@@ -59,9 +59,14 @@ def append_elsewhere_than_at_the_end(a: Arena, position: int | str) -> Request:
     return append(a, "log", position)
 
 
-@oss_case(409, "ObjectNotAppendable", arena="kinds")
+@oss_case(409, "ObjectNotAppendable", arena="links")
 def append_to_a_link(a: Arena) -> Request:
-    return append(a, "link", 0)
+    return append(a, None, 0, path=f"/{a.bucket}-links/loop")
+
+
+@oss_case(400, "InvalidRequest", arena="kinds")
+def link_in_a_bucket_with_object_lock(a: Arena) -> Request:
+    return link(a, "link", "log")
 
 
 @oss_case(409, "FileImmutable", arena="kinds")

@@ -10,6 +10,7 @@ from harness.accounts import new_account
 from harness.checksums import md5_base64
 from harness.errors import refused
 from harness.oss_clients import SIGNATURES, crc64, oss_bucket, oss_refused, oss_v2
+from harness.waiting import wait_until
 from test_policy import aws, set_policy, statement
 
 SSE = "x-oss-server-side-encryption"
@@ -148,3 +149,34 @@ def test_under_encrypt_all_no_appended_or_copied_plaintext_reaches_a_disk(own_se
     files = [path for path in own_server.directory.rglob("*") if path.is_file() and path.name != "ballast"]
     assert any(b"link-in-clear-text" in path.read_bytes() for path in files), "the search sees stored data"
     assert not any(text in path.read_bytes() for path in files)
+
+
+def test_the_manuals_remedy_repairs_the_route_of_a_version_that_has_grown(own_server):
+    def replicate():
+        rule = {"Status": "Enabled", "Prefix": "", "Destination": {"Bucket": "arn:aws:s3:::replicas"}}
+        rule["ExistingObjectReplication"] = {"Status": "Enabled"}
+        s3.put_bucket_replication(Bucket="source", ReplicationConfiguration={"Role": "unused", "Rules": [rule]})
+
+    def wait_for_status(text):
+        wait_until(lambda: text in own_server.admin.command("replication", "status", "source").stdout.decode(), text)
+
+    own_server.disk_count = 1
+    s3 = own_server.start().s3()
+    source, replicas = both = [oss_bucket(own_server, name) for name in ("source", "replicas")]
+    for bucket in both:
+        bucket.create_bucket()
+        set_versioning(s3, bucket.bucket_name)
+    version = source.append_object("log", 0, b"one").versionid
+    replicate()
+    wait_until(lambda: replicas.object_exists("log"), "the replica arrives")
+    s3.delete_bucket_replication(Bucket="source")
+    source.append_object("log", 3, b"two")
+    replicate()
+    wait_for_status("VersionIdConflict")
+    source.copy_object("source", "log", "log")
+    for bucket in both:
+        bucket.delete_object("log", params={"versionId": version})
+    own_server.admin.command("replication", "resync", "source")
+    wait_for_status("in step")
+    assert replicas.get_object("log").read() == b"onetwo"
+    own_server.admin.command("replication", "verify", "source")

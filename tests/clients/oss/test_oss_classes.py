@@ -2,6 +2,7 @@
 
 import os
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from email.utils import parsedate_to_datetime
 
@@ -48,6 +49,7 @@ def days_left(oss):
 
 
 def assert_archived(oss):
+    assert restore_state(oss) is None
     with oss_refused(403, "InvalidObjectState"):
         oss.get_object("cat")
     with oss_refused(403, "InvalidObjectState"):
@@ -106,3 +108,33 @@ def test_s5_only_an_object_of_an_archive_class_can_be_restored(oss, s3, bucket):
         s3.restore_object(Bucket=bucket, Key="warm", RestoreRequest={"Days": 1})
     oss.put_object("unmoved", b"1", headers={"x-oss-storage-class": "Archive"})
     assert (oss.restore_object("unmoved").status, oss.get_object("unmoved").read()) == (200, b"1")
+    shown = [oss.head_object(key).headers.get("x-oss-restore") for key in ("warm", "unmoved")]
+    assert shown == [None, 'ongoing-request="false"']
+    assert "Restore" not in s3.head_object(Bucket=bucket, Key="unmoved")
+
+
+@pytest.mark.parametrize("write", ["put", "delete"])
+def test_a_slow_copy_onto_itself_undoes_no_write(own_server, wire, write):
+    own_server.disk_count, own_server.extra = 1, ["--lifecycle-day", "1s"]
+    add_tier(own_server.start(), "vault", wire.url.replace("https", "http"), "vault")
+    tier_cli(own_server).text("class", "set", "GLACIER", "--tier", "vault")
+    oss = oss_bucket(own_server, "photos")
+    oss.create_bucket()
+    oss.put_object("cat", BODY * 5, headers={"x-oss-storage-class": "Archive"})
+    wait_for_counts(own_server, "vault", versions=1)
+    before, wire.bytes_per_second = wire.forwarded, 500_000
+    with ThreadPoolExecutor() as pool:
+        update = pool.submit(oss.update_object_meta, "cat", {"x-oss-meta-a": "1"})
+        wait_until(lambda: wire.forwarded > before + 20_000, "the copy reads from the tier")
+        wire.freeze()
+        if write == "put":
+            oss.put_object("cat", b"newer")
+        else:
+            oss.delete_object("cat")
+        wire.bytes_per_second = None
+        wire.restore()
+    if write == "put":
+        read = oss.get_object("cat")
+        assert (update.result().status, read.headers["x-oss-meta-a"], read.read(9)) == (200, "1", b"newer")
+    else:
+        assert not oss.object_exists("cat") and update.exception().code == "NoSuchKey"

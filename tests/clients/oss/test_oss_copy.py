@@ -1,6 +1,8 @@
 """CopyObject and UploadPartCopy through Alibaba's SDKs."""
 
+import hashlib
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import alibabacloud_oss_v2 as v2
 import oss2
@@ -111,3 +113,22 @@ def test_e1_a_copy_onto_itself_keeps_etag_and_crc(oss, s3, bucket, form):
         shown = oss.head_object("a.txt").headers
         assert {name: shown[name] for name in change} == change
         assert constants() == before and (copied.etag, copied.crc) == before[:2] and modified() > earlier
+
+
+@pytest.mark.parametrize("headers", [{}, {SSE: "AES256"}], ids=["plain", "managed"])
+def test_an_object_that_leaves_kms_gets_its_md5_as_etag(oss, bucket, headers):
+    etag = oss.put_object("a", BODY, headers={SSE: "KMS"}).etag
+    assert oss.copy_object(bucket, "a", "a", headers={SSE: "KMS"}).etag == etag
+    copied = oss.copy_object(bucket, "a", "a", headers=headers)
+    assert copied.etag == oss.head_object("a").etag == hashlib.md5(BODY).hexdigest().upper()
+
+
+def test_a_copy_onto_itself_undoes_no_racing_append(oss, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, **VERSIONED)
+    size = oss.append_object("log", 0, BODY * 20).next_position
+    with ThreadPoolExecutor() as pool:
+        update = pool.submit(oss.update_object_meta, "log", {"x-oss-meta-a": "1"})
+        while not update.done():
+            size = oss.append_object("log", size, b"more").next_position
+    assert oss.head_object("log").content_length == size
+    assert update.exception() is None or update.exception().code == "OperationAborted"

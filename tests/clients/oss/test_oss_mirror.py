@@ -75,6 +75,12 @@ def test_the_origin_is_asked_once_and_without_the_range(site, origin):
     assert keys(site) == ["a b", "large", "s3", "visit"]
 
 
+def test_the_hyphen_in_a_web_servers_etag_makes_no_multipart_object(site, origin):
+    origin.files["/a"] = (200, {"ETag": '"5a-11"'}, b"bytes")
+    mirror(site.oss, origin.url)
+    assert (read(site, "a"), site.oss.head_object("a").object_type) == (b"bytes", "Normal")
+
+
 def test_a_resumable_download_asks_the_origin_once(site, origin, tmp_path):
     origin.put("a", body=(body := os.urandom(300_000)))
     mirror(site.oss, origin.url)

@@ -82,9 +82,13 @@ def test_a_read_needs_the_rights_on_link_and_target(store, oss, s3, bucket):
     for key in ("open/target", "secret"):
         oss.put_object(key, b"bytes")
     oss.put_symlink("open/target", "closed")
-    links = {"open/good": "open/target", "open/bad": "secret", "open/dangling": "missing", "open/chain": "closed"}
-    for link, target in links.items():
-        guest.put_symlink(target, link)
+    guest.put_symlink("open/target", "open/good")
+    guest.put_symlink("open/missing", "open/early")
+    for link, target in {"open/bad": "secret", "open/dangling": "missing", "open/chain": "closed"}.items():
+        with oss_refused(403, "AccessDenied"):
+            guest.put_symlink(target, link)
+        assert s3.list_objects_v2(Bucket=bucket, Prefix=link)["KeyCount"] == 0
+        oss.put_symlink(target, link)
     assert guest.get_object("open/good").read() == b"bytes"
     for key in ("closed", "open/bad", "open/dangling", "open/chain"):
         with oss_refused(403, "AccessDenied"):
@@ -97,6 +101,56 @@ def test_a_read_needs_the_rights_on_link_and_target(store, oss, s3, bucket):
         guest.get_symlink("closed")
     with oss_refused(403, "AccessDenied"):
         guest.put_symlink("open/target", "elsewhere")
+
+
+def test_a_link_passes_no_deny_of_its_target(oss, s3, bucket):
+    for key in ("secret", "open"):
+        oss.put_object(key, b"bytes")
+        oss.put_symlink(key, f"to-{key}")
+    of_secret = {"StringLike": {"s3:x-amz-copy-source": f"{bucket}/sec*"}}
+    no_attributes = statement(bucket, "Deny", "*", "s3:GetObjectAttributes", "/secret")
+    set_policy(s3, bucket, statement(bucket, "Deny", "*", "s3:PutObject", Condition=of_secret), no_attributes)
+    to = {"Bucket": bucket, "Key": "copy"}
+    upload = s3.create_multipart_upload(**to)["UploadId"]
+    for call in (
+        lambda key: s3.copy_object(**to, CopySource=f"{bucket}/{key}"),
+        lambda key: s3.upload_part_copy(**to, CopySource=f"{bucket}/{key}", UploadId=upload, PartNumber=1),
+        lambda key: s3.get_object_attributes(Bucket=bucket, Key=key, ObjectAttributes=["ETag"]),
+    ):
+        call("to-open")
+        for key in ("secret", "to-secret"):
+            with refused(403, "AccessDenied"):
+                call(key)
+
+
+def test_object_lock_refuses_new_links_and_a_read_shows_no_lock_of_an_old_one(oss, s3, bucket):
+    link = {"Bucket": bucket, "Key": "link"}
+    s3.put_bucket_versioning(Bucket=bucket, **VERSIONED)
+    oss.put_object("target", b"bytes")
+    oss.put_symlink("target", "link")
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    with oss_refused(400, "InvalidRequest"):
+        oss.put_symlink("target", "new")
+    s3.put_object_legal_hold(**link, LegalHold={"Status": "ON"})
+    shown = s3.head_object(**link)
+    s3.put_object_legal_hold(**link, LegalHold={"Status": "OFF"})
+    assert "ObjectLockLegalHoldStatus" not in shown
+
+
+def test_a_link_keeps_its_etag_when_its_encryption_changes(oss, s3, bucket):
+    etag = oss.put_symlink("target", "link", headers={"x-oss-server-side-encryption": "KMS"}).headers["ETag"]
+    oss.update_object_meta("link", {"x-oss-meta-new": "1"})
+    rules = [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": rules})
+    s3.rename_object(Bucket=bucket, Key="moved", RenameSource="link")
+    assert [entry.etag for entry in oss.list_objects().object_list] == [etag.strip('"')]
+
+
+def test_a_restore_of_a_link_points_to_the_target(oss):
+    oss.put_symlink("target", "link")
+    with oss_refused(400, "OperationNotSupported") as caught:
+        oss.restore_object("link")
+    assert "Restore its target" in caught.value.message
 
 
 def test_changes_apply_to_the_link_and_spare_the_target(oss, s3, bucket):

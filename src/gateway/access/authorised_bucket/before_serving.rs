@@ -165,7 +165,7 @@ impl AuthorisedBucket<BeforeServing> {
     }
 
     /// Checks the rights of `variant`, a changed copy of `self`. The next command of `self` relies on the same facts.
-    async fn check_for_attempt(&mut self, mut variant: Self) -> Result<(), S3Error> {
+    pub(super) async fn check_for_attempt(&mut self, mut variant: Self) -> Result<(), S3Error> {
         let checked = BeforeServing::check_all_rights(&mut variant).await;
         self.rely_on(variant.checked);
         checked

@@ -32,7 +32,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     }
 
     /// Demands that a lookup finds `version` again, with the same attributes, until the next retry.
-    pub(super) fn rely_on_stored(&mut self, key: &ObjectKey, id: Option<VersionId>, version: Option<&VersionRow>) {
+    pub(crate) fn rely_on_stored(&mut self, key: &ObjectKey, id: Option<VersionId>, version: Option<&VersionRow>) {
         let exactly =
             |version: &VersionRow| CheckedObject { order: Some(version.order), ..all_attributes(key, version) };
         let object = version.filter(|version| !version.is_marker()).map(exactly).unwrap_or_default();

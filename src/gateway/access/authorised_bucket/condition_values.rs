@@ -7,6 +7,7 @@ use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
 use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta, UploadOrigin};
 use cairn_objects::{ObjectError, ReadRequest};
 use cairn_policy::BucketAccess;
+use cairn_runtime::boxed;
 use cairn_s3::condition::ETagMatch;
 use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::header::parse_iso_date;
@@ -16,7 +17,7 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::{CannedAcl, Retention, StorageClass};
 use cairn_types::{ObjectKey, UnixMillis, UploadId};
 
-use super::AuthorisedBucket;
+use super::{Admitted, AuthorisedBucket};
 use crate::access::conditions::{KMS_KEY_HEADER, LEGAL_HOLD_HEADER, LOCK_MODE_HEADER, RETAIN_UNTIL_HEADER};
 use crate::access::right::{Right, RightTarget};
 use crate::request::{CallFailure, ConditionOverrides, UploadValues};
@@ -52,6 +53,20 @@ impl AuthorisedBucket {
         let mut with_etag = self.clone();
         Arc::make_mut(&mut with_etag.exchange.facts).overrides.stored_headers = vec![("if-match", if_match)];
         with_etag.authorised_for(rights).await
+    }
+
+    /// If a copy has reached `source` through a symlink, checks the copy's rights as if it had named the target.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    #[boxed]
+    pub(crate) async fn check_followed_source(&mut self, source: &Admitted) -> Result<(), S3Error> {
+        let Some(target) = source.followed_to() else { return Ok(()) };
+        // A retry of the write does not repeat this check.
+        self.reload_and_authorise().await?;
+        let mut direct = self.clone();
+        Arc::make_mut(&mut direct.exchange.facts).overrides.source_key = Some(target.clone());
+        self.check_for_attempt(direct).await
     }
 
     /// Reads the settings of the upload that the request continues, if the operation has such condition keys. The

@@ -6,6 +6,7 @@
 
 use cairn_catalog::query::BodyRange;
 use cairn_objects::OpenVersion;
+use cairn_policy::Action;
 use cairn_runtime::boxed;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::ObjectKey;
@@ -30,7 +31,11 @@ impl AuthorisedBucket<WhenFound> {
         target: ObjectKey,
         body: BodyRange,
     ) -> Result<Admitted, S3Error> {
-        let rights = vec![Right::on_version(READ, &target, None)];
+        let mut rights = vec![Right::on_version(READ, &target, None)];
+        let attributes = [Action::GetObjectAttributes, Action::GetObjectVersionAttributes];
+        if self.rights.iter().any(|right| attributes.contains(&right.action)) {
+            rights.push(Right::on_object(Action::GetObjectAttributes, &target, None));
+        }
         let mut bucket = Self { rights, object_check: WhenFound::default(), ..self.clone() };
         WhenFound::check_all_rights(&mut bucket).await?;
         match bucket.open_and_check(&target, None, body).await {
