@@ -32,13 +32,21 @@ pub(crate) struct Images {
     memory: AnswerMemory,
     threads: Arc<Semaphore>,
     /// The caller of each request that waits or runs.
-    callers: Arc<Mutex<Vec<Recipient>>>,
+    callers: Arc<Mutex<Vec<Caller>>>,
+}
+
+#[derive(Clone)]
+struct Caller {
+    recipient: Recipient,
+    /// One permit for each thread, shared by the recipient's requests. Only their holders queue for a thread, so other
+    /// callers never wait behind the whole backlog.
+    turns: Arc<Semaphore>,
 }
 
 /// A request's place in the queue, which is released when this value is dropped.
 pub(crate) struct QueuePlace<'a> {
     images: &'a Images,
-    caller: Recipient,
+    caller: Caller,
 }
 
 impl Images {
@@ -55,14 +63,17 @@ impl Images {
         self.settings.font.as_ref()
     }
 
-    /// Answers `SlowDown` if the queue is full, or if `caller` holds half of it.
-    pub(crate) fn enqueue(&self, caller: Recipient) -> Result<QueuePlace<'_>, S3Error> {
+    /// Answers `SlowDown` if the queue is full, or if `recipient` holds half of it.
+    pub(crate) fn enqueue(&self, recipient: Recipient) -> Result<QueuePlace<'_>, S3Error> {
         let mut callers = self.callers.lock();
-        let own = callers.iter().filter(|other| **other == caller).count();
+        let own = callers.iter().filter(|other| other.recipient == recipient).count();
         if callers.len() >= IMAGE_REQUESTS_MAX || own >= IMAGE_REQUESTS_MAX / 2 {
             return Err(busy());
         }
-        callers.push(caller);
+        let known = callers.iter().find(|other| other.recipient == recipient).cloned();
+        let turns = self.settings.threads.min(IMAGE_REQUESTS_MAX);
+        let caller = known.unwrap_or_else(|| Caller { recipient, turns: Arc::new(Semaphore::new(turns)) });
+        callers.push(caller.clone());
         Ok(QueuePlace { images: self, caller })
     }
 
@@ -80,7 +91,7 @@ impl Images {
 impl QueuePlace<'_> {
     pub(crate) async fn reserve(&self, bytes: u64) -> Result<AnswerRoom, S3Error> {
         self.images.require_fit(bytes)?;
-        self.images.memory.reserve(self.caller, bytes).await.map_err(|_| busy())
+        self.images.memory.reserve(self.caller.recipient, bytes).await.map_err(|_| busy())
     }
 
     /// Returns the result, and the part of `room` that it needs.
@@ -89,8 +100,12 @@ impl QueuePlace<'_> {
     /// If the call is dropped, the work stops after its current step.
     pub(crate) async fn run(self, plan: Plan, mut room: AnswerRoom) -> Result<(Bytes, AnswerRoom), S3Error> {
         let clock = &self.images.clock;
-        let thread = clock.within(ANSWER_WAIT_MAX, Arc::clone(&self.images.threads).acquire_owned()).await;
-        let thread = thread.map_err(|_| busy())?.expect("the semaphore is never closed");
+        let permits = async {
+            let turn = Arc::clone(&self.caller.turns).acquire_owned().await?;
+            Arc::clone(&self.images.threads).acquire_owned().await.map(|thread| (thread, turn))
+        };
+        let thread = clock.within(ANSWER_WAIT_MAX, permits).await;
+        let thread = thread.map_err(|_| busy())?.expect("the semaphores are never closed");
         let (waiter, began) = (Arc::new(()), clock.now());
         let watched = Arc::downgrade(&waiter);
         let work = blocking(async move {
@@ -108,7 +123,10 @@ impl QueuePlace<'_> {
 impl Drop for QueuePlace<'_> {
     fn drop(&mut self) {
         let mut callers = self.images.callers.lock();
-        let index = callers.iter().position(|caller| *caller == self.caller).expect("a place stays in the queue");
+        let index = callers
+            .iter()
+            .position(|caller| caller.recipient == self.caller.recipient)
+            .expect("a place stays in the queue");
         callers.swap_remove(index);
     }
 }

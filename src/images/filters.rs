@@ -81,8 +81,7 @@ fn interpolate(picture: &Picture, position: [f64; 2]) -> Colour {
 
 /// Applies a Gaussian filter to one row at a time, first down and then across. Pixels at the edges repeat outwards.
 pub(crate) fn blur(picture: &Picture, blur: Blur) -> Picture {
-    // Beyond four deviations, the weights change no pixel.
-    let (radius, width) = (blur.radius.min(4 * blur.deviation) as usize, picture.width());
+    let (radius, width) = (blur.reach() as usize, picture.width());
     let weight = |tap: usize| (-0.5 * ((tap as f32 - radius as f32) / blur.deviation as f32).powi(2)).exp();
     let total: f32 = (0..=2 * radius).map(weight).sum();
     let weights: Vec<f32> = (0..=2 * radius).map(|tap| weight(tap) / total).collect();

@@ -19,6 +19,9 @@ pub const RESULT_PIXELS_MAX: u64 = 4_096 * 4_096;
 pub const RECIPE_BYTES_MAX: usize = 5 * KIB as usize;
 /// Most actions in a recipe. Each may take seconds on the largest picture.
 pub const ACTIONS_MAX: usize = 20;
+/// Most pixels that the steps of a recipe read, counting each repeated read. A request holds its thread while others
+/// wait. One strongest blur of the largest result fits, and so does a thumbnail of the largest source.
+pub const PIXEL_READS_MAX: u64 = 4_000_000_000;
 /// Most pictures that a recipe uses as watermarks, as on OSS.
 pub const WATERMARKS_MAX: usize = 3;
 /// Most characters in a watermark's text, as on OSS.

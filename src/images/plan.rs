@@ -7,7 +7,8 @@ use crate::encode::{encode, encoding_bytes};
 use crate::filters::{self, Window};
 use crate::geometry::{Alignment, Gravity, Orientation, Point, Ratio, Size};
 use crate::limits::{
-    CODEC_BYTES, LINE_BYTES, RESULT_PIXELS_MAX, RESULT_SIDE_MAX, SOURCE_PIXELS_MAX, SOURCE_SIDE_MAX, WEBP_SIDE_MAX,
+    CODEC_BYTES, LINE_BYTES, PIXEL_READS_MAX, RESULT_PIXELS_MAX, RESULT_SIDE_MAX, SOURCE_PIXELS_MAX, SOURCE_SIDE_MAX,
+    WEBP_SIDE_MAX,
 };
 use crate::picture::Picture;
 use crate::recipe::{Action, Blur, Colour, Crop, Mark, Mode, Placement, Resize, Target, Text};
@@ -84,6 +85,10 @@ impl Plan {
         }
         check_result(plan.size(), format)?;
         plan.shrink_early();
+        if plan.pixel_reads() > PIXEL_READS_MAX {
+            let message = "The recipe is too much work for a picture of this size. Shrink the picture first.";
+            return Err(ImageError::Picture(message.into()));
+        }
         Ok(plan)
     }
 
@@ -141,6 +146,21 @@ impl Plan {
         }
         go_on()?;
         encode(picture, self.format, self.quality, profile)
+    }
+
+    /// Estimates the work of the steps. A filter makes two passes, and reads one pixel for each of its weights.
+    fn pixel_reads(&self) -> u64 {
+        let (mut reads, mut before) = (0, self.header.size.reduced(self.divisor));
+        for &Step { ref change, size } in &self.steps {
+            let for_each_pixel = match change {
+                Change::Blur(blur) => 2 * (2 * u64::from(blur.reach()) + 1),
+                Change::Resize(_) | Change::Sharpen { .. } | Change::Rotate { .. } => 14,
+                _ => 1,
+            };
+            reads += for_each_pixel * before.pixels().max(size.pixels());
+            before = size;
+        }
+        reads
     }
 
     fn push(&mut self, change: Change, size: Size) {

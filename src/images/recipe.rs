@@ -71,6 +71,13 @@ pub(crate) struct Blur {
     pub(crate) deviation: u32,
 }
 
+impl Blur {
+    /// Returns the radius that matters. Beyond four deviations, the weights change no pixel.
+    pub(crate) fn reach(self) -> u32 {
+        self.radius.min(4 * self.deviation)
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) enum Mark {
     /// An index into [`Recipe::watermarks`].

@@ -2,6 +2,7 @@
 
 import json
 import os
+import select
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
@@ -277,3 +278,25 @@ def test_a_full_queue_answers_503_and_empties_again(own_server):
             statuses[client.recv(12)[-3:]] += 1
     assert statuses.keys() == {b"200", b"503"}, statuses
     assert size_of(album.get_object("photo", process=SMALL)) == (50, 25)
+
+
+def test_too_much_work_is_refused_before_it_begins(store, bucket, oss):
+    oss.put_object("photo", PHOTO)
+    recipe = "image/resize,w_2000,limit_0" + "/blur,r_50,s_50" * 18
+    answer = send(store.address, s3_request(store, f"/{bucket}/photo", recipe))
+    assert answer.status == 400 and b"too much work" in answer.body
+
+
+@own_process
+def test_a_caller_does_not_wait_behind_the_backlog_of_another(own_server):
+    album_on(own_server, "--image-threads", "1", "--image-memory", "256MiB").put_bucket_acl("public-read")
+    request = s3_request(own_server, "/album/photo", "image/resize,w_600,limit_0/blur,r_20,s_20/resize,w_1")
+    clients = [connect(own_server.address) for _ in range(30)]
+    for client in clients:
+        client.sendall(request.head_bytes())
+    assert select.select(clients, [], [], 30)[0]
+    status = fetch(own_server, f"{own_server.endpoint}/album/photo?x-oss-process={SMALL}").status
+    answered = select.select(clients, [], [], 0)[0]
+    for client in clients:
+        client.close()
+    assert status == 200 and len(answered) < len(clients) / 2
