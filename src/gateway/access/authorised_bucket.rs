@@ -29,7 +29,7 @@ use cairn_catalog::command::CheckedObject;
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_imports::through::{Lookup, Overlay};
 use cairn_objects::{BucketView, ObjectError, Objects, OpenVersion, ReadRequest};
-use cairn_policy::BucketAccess;
+use cairn_policy::{Action, BucketAccess};
 use cairn_s3::configuration::Payer;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UnixMillis, VersionId};
@@ -230,6 +230,14 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
             Some((_, number)) if self.is_own() => Ok(Some(number)),
             _ => account_number(&self.exchange, &self.bucket.access.owner).await,
         }
+    }
+
+    /// Returns whether a caller who may set the bucket's ACL may also open the objects with it. `s3:PutBucketAcl` and
+    /// `WRITE_ACP` give no access to objects, but `oss:PutBucketAcl` does. So does the right to set the policy.
+    pub(crate) fn may_open_objects(&self) -> bool {
+        let has_ram_policy = self.exchange.caller.permissions().policies.iter().any(|policy| policy.is_ram());
+        (has_ram_policy && self.exchange.writer() == self.bucket.access.owner)
+            || self.check_rights(&[Right::on_bucket(Action::PutBucketPolicy)], &TargetState::Absent).is_ok()
     }
 
     /// Checks `rights` against the object's `state`, under the configuration that was last looked up.

@@ -196,7 +196,7 @@ async fn reset_acl(exchange: &Exchange, request: &CreateBucket, new_acl: &Resolv
     retry_on_change!(bucket, async {
         let access = bucket.access();
         let settings = &bucket.configuration().settings;
-        let acl = new_acl.for_bucket(access)?;
+        let acl = new_acl.for_existing_bucket(&bucket)?;
         if acl == settings.acl || !access.ownership.has_acls() {
             return Ok(());
         }

@@ -37,7 +37,7 @@ impl Serve for PutBucketAcl {
         let new_acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
         new_acl.require_format_of_copy(exchange, &bucket.access().owner).await?;
         retry_on_change!(bucket, async {
-            let acl = new_acl.for_bucket(bucket.access())?;
+            let acl = new_acl.for_existing_bucket(bucket)?;
             Change::acl(bucket.configuration(), acl).apply(exchange, bucket).await
         })?;
         Ok(EmptyOk.into())

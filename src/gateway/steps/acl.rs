@@ -16,6 +16,7 @@ use cairn_types::record::Record;
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, OssAcl, Permission};
 
 use super::format::require_format;
+use crate::access::AuthorisedBucket;
 use crate::request::{AccountIdentifier, Exchange, Owners, find_account};
 
 /// The ACL of a request, after the accounts in its grants were looked up and replaced with their canonical ids.
@@ -176,6 +177,22 @@ impl ResolvedAcl {
         }
         let acl = self.acl_to_store(bucket, AclTarget::Bucket { owner: &bucket.owner }, &bucket.owner)?;
         Ok(acl.map(|acl| acl.encode()))
+    }
+
+    /// Like [`ResolvedAcl::for_bucket`], but checks the caller's right to add a public grant of OSS.
+    pub(crate) fn for_existing_bucket(&self, bucket: &AuthorisedBucket) -> Result<Option<Bytes>, S3Error> {
+        let access = bucket.access();
+        let encoded = self.for_bucket(access)?;
+        let new = self.acl_to_store(access, AclTarget::Bucket { owner: &access.owner }, &access.owner)?;
+        let is_added = |permission| {
+            new.as_ref().is_some_and(|acl| acl.opens_objects(permission))
+                && !access.acl.as_ref().is_some_and(|acl| acl.opens_objects(permission))
+        };
+        if (is_added(Permission::Read) || is_added(Permission::Write)) && !bucket.may_open_objects() {
+            let message = "A public ACL of OSS opens the bucket's objects, so it also needs s3:PutBucketPolicy.";
+            return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
+        }
+        Ok(encoded)
     }
 
     fn acl_to_store(

@@ -202,3 +202,19 @@ def test_a_private_object_stays_private_in_a_public_destination(store, changes_o
     deleted = status_of(visitor.delete_object, Bucket=pair.destination, Key="public-read-write")
     assert deleted == (403 if changes_owner else 200)
     pair.source_s3.delete_bucket_replication(Bucket=pair.source)
+
+
+def test_the_right_of_s3_to_set_an_acl_opens_no_objects(store, tenant, other):
+    name, stranger = tenant.bucket, other.client(store)
+    tenant.s3.put_bucket_acl(Bucket=name, GrantWriteACP=f"id={stranger.list_buckets()['Owner']['ID']}")
+    ann = tenant.user("ann", allow(["s3:PutBucketAcl", "s3:CreateBucket"]))
+    grant = {"Grantee": {"Type": "Group", "URI": OSS_GROUP}, "Permission": "READ"}
+    document = {"Owner": tenant.s3.list_buckets()["Owner"], "Grants": [grant]}
+    for keys in (other, ann):
+        assert status_of(oss_bucket(store, name, keys).put_bucket_acl, "public-read") == 403
+        assert status_of(keys.client(store).put_bucket_acl, Bucket=name, AccessControlPolicy=document) == 403
+    assert status_of(oss_bucket(store, name, ann).create_bucket, "public-read") == 403
+    assert status_of(unsigned(store).get_object, Bucket=name, Key="file") == 403
+    oss_bucket(store, name, tenant.user("bob", allow("s3:PutBucket*"))).put_bucket_acl("public-read")
+    words = ["public-read", "public-read-write", "private"]
+    assert [status_of(oss_bucket(store, name, ann).put_bucket_acl, word) for word in words] == [200, 403, 200]

@@ -139,3 +139,10 @@ def test_ram_policies_and_public_acls_wait_for_the_end_of_the_upgrade(own_server
     wait_until(lambda: status_of(client.put_bucket_acl, "public-read") == 200, "the upgrade is finished")
     share_as_in_oss(own_server)
     assert oss_bucket(own_server, "shared").get_object_acl("open").acl == "public-read-write"
+
+
+@pytest.mark.parametrize(("listing", "status"), [(allow, 404), (deny, 403)])
+def test_a_session_policy_shows_no_missing_key_past_a_deny(tenant, listing, status):
+    role = tenant.role("reader", allow("s3:GetObject"), listing("s3:ListBucket"))
+    client = tenant.assume(role, Policy=ram(allow("oss:GetObject"))).client(tenant.store)
+    assert status_of(client.get_object, Bucket=tenant.bucket, Key="missing") == status

@@ -12,7 +12,7 @@ use cairn_catalog::rows::VersionRow;
 use cairn_encryption::SealingKey;
 use cairn_imports::through::{IfMissing, Lookup, Overlay};
 use cairn_objects::{OpenVersion, ReadRequest};
-use cairn_policy::Action;
+use cairn_policy::{Action, Decision, Denied};
 use cairn_s3::operation::ObjectTarget;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::Permission;
@@ -259,19 +259,30 @@ impl AuthorisedBucket<WhenFound> {
     ///
     /// In OSS the right to read is enough. So it is enough here if the caller's rights are written in the terms of OSS.
     fn check_may_learn_absence(&self, key: &ObjectKey) -> Result<(), S3Error> {
-        if self.has_oss_rules() && self.check_object_rights(&TargetState::private_to(&self.bucket.access.owner)).is_ok()
+        let list = Right { action: Action::ListBucket, target: RightTarget::Listing(key.clone()) };
+        if self.has_oss_rules(&list)
+            && self.check_object_rights(&TargetState::private_to(&self.bucket.access.owner)).is_ok()
         {
             return Ok(());
         }
         self.refuse_if_explicitly_denied()?;
-        let list = Right { action: Action::ListBucket, target: RightTarget::Listing(key.clone()) };
         self.check_rights(&[list], &TargetState::Absent)
     }
 
-    fn has_oss_rules(&self) -> bool {
+    fn has_oss_rules(&self, list: &Right) -> bool {
         let (access, caller) = (&self.bucket.access, self.exchange.caller.permissions());
-        let mut policies = caller.policies.iter().chain(caller.ceilings.iter().flat_map(|ceiling| &ceiling.policies));
-        access.opens_objects(Permission::Read) || access.has_ram_policy() || policies.any(|policy| policy.is_ram())
+        if access.opens_objects(Permission::Read)
+            || access.has_ram_policy()
+            || caller.policies.iter().any(|policy| policy.is_ram())
+        {
+            return true;
+        }
+        // Callers write their own session policies, so such a policy must not lift a `Deny`.
+        caller.ceilings.iter().flat_map(|ceiling| &ceiling.policies).any(|policy| policy.is_ram())
+            && !matches!(
+                decide_right(&self.exchange, &self.bucket, list, &TargetState::Absent),
+                Decision::Deny(Denied::IdentityPolicy { .. } | Denied::BucketPolicy { .. } | Denied::Ceiling { .. })
+            )
     }
 
     /// Refuses a request for a missing object only if a policy has a `Deny` for it.
