@@ -13,7 +13,7 @@ use crate::header::{HeaderInQuery, is_amz};
 use crate::operation::control_path;
 
 /// Query parameters that are covered by a SigV2 signature.
-const SIGNED: [&str; 40] = [
+pub(super) const SIGNED: [&str; 40] = [
     "accelerate",
     "acl",
     "analytics",
@@ -178,6 +178,9 @@ impl StringToSign<'_> {
 
     /// Appends the bucket, the path and the signed query parameters. Returns `None` if the request must be refused.
     fn push_resource(&self, out: &mut Vec<u8>, spelling: Spelling) -> Option<()> {
+        if self.presigned && has_needless_escape(self.head.path) {
+            return None;
+        }
         if let Some(bucket) = self.bucket {
             // Paths that begin with `/v20180820/` belong to S3 Control, a separate management API of AWS. Refuse them
             // when the host names a bucket. The string to sign would contain `/bucket/v20180820/…`, the same as for an
@@ -223,11 +226,20 @@ impl StringToSign<'_> {
     }
 }
 
+/// Returns whether a path escapes a letter or a digit, as no SDK does. OSS's V1 signs the key `%66ile` as that path,
+/// which here would mean the key `file`.
+fn has_needless_escape(path: &str) -> bool {
+    let mut escaped = path.split('%').skip(1).filter_map(|rest| u8::from_str_radix(rest.get(..2)?, 16).ok());
+    escaped.any(|byte| byte.is_ascii_alphanumeric())
+}
+
 /// Returns whether a decoded value contains text that looks like another signed parameter. SigV2 signs values after
 /// decoding. So an attacker could change `uploadId=a&versionId=1` to `uploadId=a%26versionId%3D1`. The signature would
 /// stay valid, but the request would no longer name a version.
+///
+/// OSS's V1 has the same signature, so the holder of such a URL could also hide its `x-oss-process` here.
 fn hides_parameter(value: &[u8]) -> bool {
     let pieces = value.split(|byte| *byte == b'&').skip(1);
     let mut names = pieces.filter_map(|piece| piece.split(|byte| *byte == b'=').next());
-    names.any(|name| SIGNED.iter().any(|signed| signed.as_bytes() == name))
+    names.any(|name| name.starts_with(b"x-oss-") || SIGNED.iter().any(|signed| signed.as_bytes() == name))
 }

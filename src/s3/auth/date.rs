@@ -20,6 +20,10 @@ impl RequestTime {
         UnixMillis(self.seconds * 1_000)
     }
 
+    pub(super) fn start_of_day(self) -> Self {
+        Self { seconds: self.seconds - self.seconds % (24 * 60 * 60) }
+    }
+
     /// Reads `YYYYMMDDTHHMMSSZ`. Refuses leap seconds and times before 1970.
     pub(super) fn parse_iso(text: &str) -> Option<Self> {
         let bytes: &[u8; 16] = text.as_bytes().try_into().ok()?;

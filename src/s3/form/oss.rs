@@ -47,11 +47,11 @@ pub(super) fn is_oss_header(name: &str) -> bool {
     name.starts_with("x-oss-") && name != "x-oss-content-type" && !has(SIGNATURE_PARAMETERS, name)
 }
 
-/// Returns whether a field of an OSS form changes the stored object, or sends the browser elsewhere.
+/// Returns whether a field of an OSS form changes the stored object, sends the browser elsewhere, or calls a server.
 pub(super) fn has_lasting_effect(name: &str) -> bool {
     match name {
         "content-md5" | "x-oss-forbid-overwrite" => false,
-        "redirect" | "success_action_redirect" | "x-oss-content-type" => true,
+        "callback" | "redirect" | "success_action_redirect" | "x-oss-content-type" => true,
         _ => HEADERS.contains(&name) || is_oss_header(name),
     }
 }

@@ -119,6 +119,11 @@ impl PostPolicy {
         fields.get("signature").is_some() && self.covers("bucket") && self.covers("key")
     }
 
+    /// Returns whether the policy allows only one value for a field.
+    pub(crate) fn fixes(&self, name: &str) -> bool {
+        self.conditions.iter().any(|condition| condition.field == name && matches!(condition.test, Test::Equals(_)))
+    }
+
     fn covers(&self, name: &str) -> bool {
         self.conditions.iter().any(|condition| condition.field == name)
     }
@@ -185,14 +190,16 @@ impl PostPolicy {
 
 impl Condition {
     fn holds(&self, value: &str) -> bool {
+        let is_type = matches!(self.field.as_str(), "content-type" | "x-oss-content-type");
         match &self.test {
             Test::Equals(wanted) => value == wanted,
             // `Content-Type` may be a list of types. Each of them must be allowed.
-            Test::StartsWith(start) if self.field == "content-type" => {
-                value.split(',').all(|each| each.trim().starts_with(start.as_str()))
-            }
+            Test::StartsWith(start) if is_type => value.split(',').all(|each| each.trim().starts_with(start.as_str())),
             Test::StartsWith(start) => value.starts_with(start.as_str()),
             Test::In(list) => list.iter().any(|listed| listed == value),
+            Test::NotIn(list) if is_type => {
+                !value.split(',').any(|each| list.iter().any(|listed| bare_type(listed) == bare_type(each)))
+            }
             // The spaces around a value are not stored, so they must not hide it.
             Test::NotIn(list) => !list.iter().any(|listed| listed.trim() == value.trim()),
         }
@@ -207,6 +214,11 @@ impl Condition {
         };
         format!("[\"{operator}\", \"${}\", \"{wanted}\"]", self.field)
     }
+}
+
+/// Returns a media type as browsers read it: `text/html` for `Text/HTML; charset=utf-8`.
+fn bare_type(text: &str) -> String {
+    text.trim().split([';', ' ', '\t', '(']).next().unwrap_or_default().to_ascii_lowercase()
 }
 
 /// Reads a length given as a JSON number or, as some SDKs send it, as a string.

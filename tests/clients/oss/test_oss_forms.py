@@ -1,11 +1,13 @@
 """Uploads by forms with OSS's fields. `bad_inputs/oss_forms.py` has the refusals."""
 
 import hashlib
+import json
+from datetime import UTC, datetime, timedelta
 
 import pytest
 import urllib3
 
-from harness.forms import document
+from harness.forms import document, encoded
 from harness.identity import allow, deny
 from harness.oss_clients import crc64
 from harness.oss_forms import FORM_SIGNATURES, form_v4
@@ -70,3 +72,31 @@ def test_a_form_of_s3_gains_nothing_from_the_name_of_oss(store, s3, bucket):
     assert post(store, bucket, *fields.items(), ("x-oss-meta-added", "1")).status == 403
     assert post(store, bucket, *fields.items()).status == 204
     assert s3.head_object(Bucket=bucket, Key="file")["ContentType"].endswith("/octet-stream")
+
+
+def test_a_form_of_s3_gains_no_callback(store, s3, bucket):
+    callback = encoded(json.dumps({"callbackUrl": store.endpoint, "callbackBody": "text"}))
+    for conditions, status in [([], 403), ([{"callback": callback}], 203)]:
+        fields = s3.generate_presigned_post(bucket, "file", Conditions=conditions)["fields"]
+        fields["OSSAccessKeyId"] = fields.pop("AWSAccessKeyId")
+        assert post(store, bucket, *fields.items(), ("callback", callback)).status == status
+
+
+def test_only_a_date_in_the_policy_makes_a_form_young(tenant):
+    store, owner = tenant.store, tenant.account
+    now = datetime.now(UTC)
+    evening = (now - timedelta(days=1)).replace(hour=22, minute=0)
+    old = {"NumericGreaterThan": {"s3:signatureAge": str(int((now - evening).total_seconds()) * 1000 + 1_800_000)}}
+    tenant.set_bucket_policy(deny("s3:PutObject", tenant.objects, Principal="*", Condition=old))
+    signer = oss_signer(store, access_key=owner.access_key, secret_key=owner.secret_key).but(skew=evening - now)
+    date = signer.date()
+    for conditions, status in [([{"x-oss-date": date}], 204), ([], 403), ([["starts-with", "$x-oss-date", ""]], 403)]:
+        fields = dict(form_v4(signer, document(conditions))) | {"key": "new", "x-oss-date": date}
+        assert post(store, tenant.bucket, *fields.items()).status == status
+
+
+@pytest.mark.parametrize("name", ["content-type", "x-oss-content-type"])
+def test_a_forbidden_type_is_refused_in_every_spelling(store, bucket, name):
+    fields = [("key", "file"), *form_v4(oss_signer(store), document([["not-in", f"${name}", ["text/html"]]]))]
+    types = ["text/plain", "TEXT/HTML", "text/html ;a=b", "text/plain, text/html"]
+    assert [post(store, bucket, *fields, (name, kind)).status for kind in types] == [204, 403, 403, 403]

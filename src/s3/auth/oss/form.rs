@@ -7,7 +7,7 @@ use super::{Signed, malformed, token_without_signature, v1, v4};
 use crate::auth::post_policy::required;
 use crate::auth::{AnonymousClaim, AuthScheme, AuthSettings, Claim};
 use crate::error::S3Error;
-use crate::form::FormFields;
+use crate::form::{FormFields, PostPolicy};
 use crate::limits::PRESIGNED_EXPIRES_SECONDS_MAX;
 use crate::payload::{BodyProof, PayloadMode};
 
@@ -31,6 +31,9 @@ pub(in crate::auth) fn parse_form(
         let credential = v4::parse_credential(field("x-oss-credential")?, time, settings)?;
         v4::check_lifetime(time, PRESIGNED_EXPIRES_SECONDS_MAX, now)?;
         let proof = proof(Algorithm::V4(credential.scope), field("x-oss-signature")?)?;
+        // The signature covers the credential's day. The holder can change the time, unless the policy fixes it.
+        let is_fixed = PostPolicy::parse(field("policy")?).is_ok_and(|policy| policy.fixes("x-oss-date"));
+        let time = if is_fixed { time } else { time.start_of_day() };
         Signed { access_key: credential.access_key, scheme: AuthScheme::PostV4, signed_at: Some(time), proof }
     } else if fields.has_any(&["ossaccesskeyid", "signature", "policy"]) {
         v1::check_enabled(settings)?;

@@ -10,6 +10,7 @@ mod form;
 mod proof;
 mod rpc;
 mod v1;
+mod v1_url;
 mod v4;
 
 #[cfg(test)]

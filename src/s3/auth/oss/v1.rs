@@ -5,9 +5,10 @@
 
 use super::canonical::{push_headers, push_line, push_values, resource};
 use super::proof::{Algorithm, Hint, OssProof};
-use super::{Request, Signed, malformed};
+use super::{Request, Signed, malformed, v1_url};
+use crate::auth::canonical_v2::SIGNED as SIGNED_IN_S3;
 use crate::auth::encoding::decode_component;
-use crate::auth::query_parameters::QueryParameters;
+use crate::auth::query_parameters::{Parameter, QueryParameters};
 use crate::auth::{AuthScheme, AuthSettings, SigV2, refusal, v2};
 use crate::dialect::names::SIGNATURE_PARAMETERS;
 use crate::error::{S3Error, S3ErrorCode};
@@ -70,8 +71,13 @@ pub(super) fn parse_query(request: &Request<'_>) -> Result<Signed, S3Error> {
     v2::check_lifetime(end, request.settings, request.context.now)?;
     let resource = resource(request)?;
     refuse_hidden_parameter(&resource, b'?')?;
+    v1_url::check(request, &resource, &signed_parameters(request))?;
     let proof = proof(request, &expires, &resource, signature)?;
     Ok(Signed { access_key, scheme: AuthScheme::QueryV2, signed_at: None, proof })
+}
+
+fn signed_parameters<'a>(request: &Request<'a>) -> Vec<&'a Parameter<'a>> {
+    request.query.iter().filter(|parameter| !UNSIGNED.contains(&parameter.name.as_ref())).collect()
 }
 
 fn proof(request: &Request<'_>, date: &str, resource: &[u8], signature: String) -> Result<OssProof, S3Error> {
@@ -82,8 +88,7 @@ fn proof(request: &Request<'_>, date: &str, resource: &[u8], signature: String) 
     push_line(&mut out, date);
     push_headers(&mut out, headers, |name| name.starts_with("x-oss-"));
     out.extend_from_slice(resource);
-    let signed = request.query.iter().filter(|parameter| !UNSIGNED.contains(&parameter.name.as_ref()));
-    for (index, parameter) in signed.enumerate() {
+    for (index, parameter) in signed_parameters(request).into_iter().enumerate() {
         out.push(if index == 0 { b'?' } else { b'&' });
         out.extend_from_slice(parameter.name.as_bytes());
         if let Some(value) = parameter.value.as_deref().filter(|value| !value.is_empty()).map(decode_component) {
@@ -103,7 +108,8 @@ fn proof(request: &Request<'_>, date: &str, resource: &[u8], signature: String) 
 fn refuse_hidden_parameter(text: &[u8], separator: u8) -> Result<(), S3Error> {
     let pieces = text.split(|byte| *byte == separator).skip(1);
     let mut names = pieces.filter_map(|piece| str::from_utf8(piece.split(|byte| b"=&".contains(byte)).next()?).ok());
-    let Some(name) = names.find(|name| has_meaning(name) && !UNSIGNED.contains(name)) else { return Ok(()) };
+    let is_signed = |name: &&str| SIGNED_IN_S3.contains(name) || (has_meaning(name) && !UNSIGNED.contains(name));
+    let Some(name) = names.find(is_signed) else { return Ok(()) };
     let message = format!("A key or a value looks like the parameter {name} in signature V1. Use signature V4.");
     Err(S3Error::with_message(S3ErrorCode::SignatureDoesNotMatch, message))
 }
