@@ -53,7 +53,7 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         Operation::AppendObject(_) => creates_object(&[Acl, Tags, Storage, Encryption]),
         Operation::PutSymlink(_) => creates_object(&[Acl, Tags, Storage, Encryption, IfNoneMatch]),
         Operation::CopyObject(copy) => OperationKeys {
-            replaces_metadata: matches!(copy.metadata, CopyMetadata::Replace { .. }),
+            replaces_metadata: copy.metadata != CopyMetadata::Copy,
             ..creates_object(&[
                 Acl,
                 Tags,

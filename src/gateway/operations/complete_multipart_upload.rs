@@ -16,9 +16,11 @@ use cairn_s3::acl::RequestedAcl;
 use cairn_s3::lifecycle::RemovalNotice;
 use cairn_s3::limits::PART_BYTES_MIN;
 use cairn_s3::operation::{CompleteMultipartUpload, CompleteMultipartUploadOutput, CompletedPart};
+use cairn_s3::oss::overwrite::Overwrite;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
 use cairn_types::record::Record;
+use cairn_types::s3::Precondition;
 use futures::TryFutureExt;
 
 use self::encrypt::complete_encrypted;
@@ -195,6 +197,10 @@ async fn complete_with_current_parts(
                     return Err(S3Error::with_message(S3ErrorCode::InvalidPart, "The upload has no parts.").into());
                 }
             }
+            if let (Some(origin), Precondition::Unconditional) = (&parts.upload().origin, &command.precondition) {
+                let guard = Overwrite::from_stored(&origin.headers);
+                command.precondition = overwrite::condition(bucket, &request.key, guard, &request.precondition);
+            }
             bucket.prepare_condition(&command.key, &command.precondition).await?;
             command.acl = acl_to_publish(exchange, bucket, request, parts.upload()).await?;
             command.lock = lock_to_publish(bucket, parts.upload(), &command)?;
@@ -299,7 +305,11 @@ async fn check_and_decrypt(
 fn with_mismatch_details(error: S3Error, request: &CompleteMultipartUpload, parts: &[ListedUploadPart]) -> S3Error {
     let error = match error.code {
         S3ErrorCode::EntityTooSmall => error.element("MinSizeAllowed", request.part_bytes_min.to_string()),
-        _ => overwrite::explain(error, request.overwrite),
+        // The only possible condition is the ban on overwriting, from this request or from the upload.
+        _ if request.precondition == Precondition::Unconditional => {
+            overwrite::explain(error, Overwrite::OnlyWithVersioning)
+        }
+        _ => error,
     };
     match error.code {
         S3ErrorCode::InvalidPart | S3ErrorCode::InvalidPartOrder | S3ErrorCode::EntityTooSmall => {

@@ -25,6 +25,7 @@ use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer
 use crate::steps::copy_source::{find_source, refuse_too_large};
 use crate::steps::encryption::{new_encryption, seal_for_object, unlocked};
 use crate::steps::facts::{object_checksum, parts_count};
+use crate::steps::kept_settings::keep_settings;
 use crate::steps::new_object::{Protection, SentChecksum, meta_of_headers, rights_of_new_object, with_settings};
 use crate::steps::overwrite;
 use crate::steps::preconditions::with_condition;
@@ -113,6 +114,11 @@ async fn try_copy(
     bucket.check_followed_source(&found).await?;
     let found = unlocked(exchange, found, copy.source_customer_key.as_ref()).await?;
 
+    let kept = match is_update {
+        true => Some(Box::pin(keep_settings(exchange, bucket, copy, &found.version().meta)).await?),
+        false => None,
+    };
+    let (copy, protection) = kept.as_deref().map_or((copy, protection), |(copy, protection)| (copy, protection));
     let encryption = new_encryption(exchange, bucket, &copy.settings.encryption).await?;
     let encryption_output =
         shown_encryption(encryption.as_ref().map(|new| &new.row), copy.settings.encryption.customer_key());
@@ -229,12 +235,20 @@ impl Attempt<'_> {
             meta: ObjectMeta { encryption: version.meta.encryption.clone(), ..self.meta(bucket) },
         };
         let guard = self.copy.settings.overwrite;
-        let published = retry_on_change!(bucket, |view| async {
+        let published = retry_on_change!(bucket, async {
+            if self.is_update {
+                // The kept ACL must not undo a PutObjectAcl that came in between.
+                bucket.rely_on_exactly(&request.key, version);
+            }
+            let view = bucket.view();
             let mut request = request.clone();
             self.protection.apply_to(bucket, &mut request.meta)?;
             request.precondition = overwrite::condition(bucket, &request.key, guard, &request.precondition);
             bucket.prepare_condition(&request.key, &request.precondition).await?;
-            bucket.objects().replace_metadata(&view, request).await.map_err(CallFailure::from)
+            bucket.objects().replace_metadata(&view, request).await.map_err(|error| match CallFailure::from(error) {
+                changed @ CallFailure::VersionChanged if self.is_update => CallFailure::Final(changed.into()),
+                failure => failure,
+            })
         })
         .map_err(|error| overwrite::explain(error, guard))?;
         let checksum = object_checksum(&version.facts, parts_count(version));
@@ -318,9 +332,9 @@ impl Attempt<'_> {
                 meta_of_headers(owner, headers.clone(), user_metadata.clone())
             }
             // A website redirect is not copied. Like an ACL, it must be requested with each copy.
-            CopyMetadata::Copy => ObjectMeta {
+            CopyMetadata::Copy | CopyMetadata::Amend(_) => ObjectMeta {
                 owner: owner.clone(),
-                headers: StandardHeaders { website_redirect: None, ..self.found.headers() },
+                headers: StandardHeaders { website_redirect: None, ..copy.metadata.amend(self.found.headers()) },
                 user: source.user.clone(),
                 ..ObjectMeta::default()
             },

@@ -75,7 +75,10 @@ fn origin_of(exchange: &Exchange, create: &CreateMultipartUpload, meta: &ObjectM
     UploadOrigin {
         has_default_encryption: meta.encryption.is_some() && create.settings.encryption.method.is_none(),
         has_default_retention: has_retention && create.settings.lock.retention.is_none(),
-        headers: setting_headers(&exchange.facts, meta),
+        headers: setting_headers(&exchange.facts, meta)
+            .into_iter()
+            .chain(create.settings.overwrite.to_stored())
+            .collect(),
         ..UploadOrigin::default()
     }
 }

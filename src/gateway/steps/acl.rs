@@ -68,6 +68,11 @@ impl ResolvedAcl {
         acl.if_caller_may_share(exchange)?.if_format_allows(exchange).await
     }
 
+    /// Reads the ACL of a stored object, for a new version that keeps it.
+    pub(super) fn of_stored(exchange: &Exchange, stored: Bytes) -> Result<Self, S3Error> {
+        Self::Grants(Acl::decode(stored).map_err(|_| S3ErrorCode::AccessDenied)?).if_caller_may_share(exchange)
+    }
+
     async fn if_format_allows(self, exchange: &Exchange) -> Result<Self, S3Error> {
         if self.is_public_in_oss() {
             Box::pin(require_format(exchange, IAM_FORMAT, "A public ACL of OSS")).await?;

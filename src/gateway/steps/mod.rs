@@ -11,6 +11,7 @@ pub(crate) mod encryption;
 pub(crate) mod facts;
 pub(crate) mod format;
 pub(crate) mod image;
+pub(crate) mod kept_settings;
 pub(crate) mod listed_metadata;
 pub(crate) mod listing;
 pub(crate) mod new_object;

@@ -111,7 +111,7 @@ impl SentChecksum {
 /// while the bytes are stored. So they are checked first, and applied when the object is published.
 pub(crate) struct Protection {
     pub(crate) writer: CanonicalId,
-    acl: ResolvedAcl,
+    pub(super) acl: ResolvedAcl,
     lock: NewLock,
     overwrite: Overwrite,
 }

@@ -70,6 +70,8 @@ pub enum PolicyError {
     ActionNeedsWider { text: String, wider: &'static str },
     #[error("Invalid principal in policy: {text}")]
     Principal { text: String },
+    #[error("Invalid principal in policy: {text}. Use the 12-digit id of an account here, not a UID of Alibaba.")]
+    AlibabaUid { text: String },
     /// A user's policy contains `Principal` or `NotPrincipal`.
     #[error("Policy document should not specify a principal.")]
     PrincipalInIdentityPolicy,

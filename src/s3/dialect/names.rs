@@ -51,6 +51,22 @@ pub(super) const OWN_HEADERS: &[&str] = &[
     "x-oss-user-agent",
 ];
 
+/// Headers that describe an object in an answer. A copy ignores them, so that a client can change one header of a
+/// HEAD's answer and send all of them back.
+pub(crate) const DESCRIBING_HEADERS: &[&str] = &[
+    "x-oss-expiration",
+    "x-oss-hash-crc64ecma",
+    "x-oss-next-append-position",
+    "x-oss-object-type",
+    "x-oss-replication-status",
+    "x-oss-request-charged",
+    "x-oss-request-id",
+    "x-oss-restore",
+    "x-oss-server-time",
+    "x-oss-tagging-count",
+    "x-oss-version-id",
+];
+
 /// Parameters that select an operation on a bucket.
 pub(super) const BUCKET_SUB_RESOURCES: &[&str] = &[
     "acl",

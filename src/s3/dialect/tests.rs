@@ -41,6 +41,7 @@ fn the_lists_of_names_are_sorted() {
     assert!(names::SHARED_HEADERS.is_sorted() && names::ANSWER_HEADERS.is_sorted());
     for list in [
         names::OWN_HEADERS,
+        names::DESCRIBING_HEADERS,
         names::BUCKET_SUB_RESOURCES,
         names::OBJECT_SUB_RESOURCES,
         names::PARAMETERS,

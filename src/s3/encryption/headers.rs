@@ -40,6 +40,11 @@ impl KmsLayers {
 pub struct KeyContext(String);
 
 impl KeyContext {
+    /// Returns the context of a stored object, if it has one.
+    pub fn from_stored(json: &[u8]) -> Option<Self> {
+        (!json.is_empty()).then(|| Self(String::from_utf8_lossy(json).into_owned()))
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -117,7 +122,9 @@ impl RequestedEncryption {
                 return Err(S3Error::invalid_argument(ALGORITHM, algorithm.unwrap_or_default(), message));
             }
             (Some("AES256"), None, None) => Some(EncryptionMethod::Managed),
-            (Some("AES256") | None, None, Some(_)) => return Err(needs_kms(algorithm.unwrap_or_default())),
+            (Some("AES256") | None, None, Some(_)) => {
+                return Err(needs_kms(headers.dialect(), algorithm.unwrap_or_default()));
+            }
             (Some(text), None, kms) => {
                 let layers = layers_of(headers.dialect(), text).ok_or_else(|| unknown(text))?;
                 let (key_id, context) = kms.unwrap_or_default();
@@ -174,7 +181,10 @@ fn unknown(text: &str) -> S3Error {
         .in_oss(S3ErrorCode::InvalidEncryptionAlgorithmError)
 }
 
-fn needs_kms(text: &str) -> S3Error {
+fn needs_kms(dialect: Dialect, text: &str) -> S3Error {
+    if dialect == Dialect::Oss {
+        return S3Error::invalid_argument(ALGORITHM, text, format!("A key id needs the header {ALGORITHM}: KMS"));
+    }
     let message = format!(
         "Server Side Encryption with AWS KMS managed key requires HTTP header {ALGORITHM} : aws:kms or aws:kms:dsse"
     );

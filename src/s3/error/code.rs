@@ -178,7 +178,6 @@ error_codes! {
     InvalidTargetBucket 400 "The destination bucket is not valid.";
     InvalidTargetLocation 400 "The destination bucket is not in the named location.";
     InvalidTargetType 400 "The target of the symlink is another symlink.";
-    KmsServiceNotEnabled 403 "The key service is not available.";
     MirrorFailed 424 "The object could not be fetched from the origin.";
     MissingArgument 400 "The request lacks a required argument.";
     NoSuchLifecycle 404 "The bucket has no lifecycle rules.";
@@ -191,7 +190,6 @@ error_codes! {
     NotSymlink 400 "The object is not a symlink.";
     ObjectNotAppendable 409 "The object cannot be appended to.";
     OperationNotSupported 400 "The operation is not supported for this object.";
-    PartNotSequential 400 "The parts of this upload must be uploaded in order.";
     PositionNotEqualToLength 409 "The position is not the size of the object.";
     SecurityTokenExpired 403 "The security token has expired.";
     SymlinkTargetNotExist 404 "The target of the symlink does not exist.";

@@ -10,7 +10,7 @@ use cairn_types::s3::ChecksumAlgorithm;
 
 use super::RequestHeaders;
 use crate::dialect::Dialect;
-use crate::dialect::names::is_known_header;
+use crate::dialect::names::{DESCRIBING_HEADERS, is_known_header};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::names::{HEADER_FAMILIES_NOT_BUILT, HEADERS_HARMLESS, HEADERS_NOT_BUILT, HEADERS_READ, has};
 
@@ -36,10 +36,11 @@ const CONDITION: &str = "-if-";
 /// - `NotImplemented` for headers that request an unsupported feature.
 /// - `InvalidRequest` if the request has checksums, but none with a known algorithm. The body would stay unchecked.
 pub(crate) fn check_header_names(headers: &RequestHeaders<'_>) -> Result<Vec<String>, S3Error> {
+    let is_sent_back = |name: &str| has(DESCRIBING_HEADERS, name) && headers.has("x-amz-copy-source");
     let mut ignored = Vec::new();
     for (name, value) in headers.all() {
         let name = name.as_str();
-        if is_read(name) || (headers.dialect() == Dialect::Oss && is_known_header(name)) {
+        if is_read(name) || (headers.dialect() == Dialect::Oss && (is_known_header(name) || is_sent_back(name))) {
             // `x-amz-bucket-namespace` must be `global`. A request cannot ask for a per-account namespace of bucket
             // names. An administrator makes that choice when creating the account.
             if name == "x-amz-bucket-namespace" && value.as_bytes().trim_ascii() != b"global" {

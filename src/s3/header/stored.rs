@@ -117,8 +117,14 @@ pub(crate) fn read_storage_class(headers: &RequestHeaders<'_>) -> Result<Option<
 /// classes such as `EXPRESS_ONEZONE`, which exist only for special types of bucket.
 fn parse_storage_class(dialect: Dialect, text: &str) -> Result<StorageClass, S3Error> {
     dialect.parse_class(text).ok_or_else(|| {
-        let error = S3Error::new(S3ErrorCode::InvalidStorageClass).element("StorageClassRequested", text);
-        error.element("Header", "x-amz-storage-class")
+        let code = S3ErrorCode::InvalidStorageClass;
+        let error = match dialect {
+            Dialect::S3 => S3Error::new(code),
+            Dialect::Oss => {
+                S3Error::with_message(code, "The storage class must be Standard, IA, Archive or ColdArchive")
+            }
+        };
+        error.element("StorageClassRequested", text).element("Header", "x-amz-storage-class")
     })
 }
 

@@ -33,7 +33,7 @@ pub struct CopyObject {
     pub metadata: CopyMetadata,
     pub tags: CopyTags,
     pub onto_itself: SelfCopy,
-    /// ACL, storage class, redirect, encryption and lock. These always come from the request, never from the source.
+    /// ACL, storage class, redirect, encryption and lock. Only [`SelfCopy::Updates`] takes any from the source.
     pub settings: ObjectSettings,
     /// The customer's key (SSE-C) that decrypts the source.
     pub source_customer_key: Option<CustomerKey>,
@@ -74,11 +74,14 @@ impl S3Operation for CopyObject {
             Dialect::Oss => SelfCopy::Updates,
         };
         // An update needs no directive to set metadata.
-        let sets_metadata = onto_itself == SelfCopy::Updates
-            && (&source.bucket, &source.key) == (&bucket, &key)
+        let is_update = onto_itself == SelfCopy::Updates && (&source.bucket, &source.key) == (&bucket, &key);
+        let sets_metadata = is_update
             && request.headers.all().keys().any(|name| name.as_str().starts_with(request.dialect().metadata_prefix()));
         let directive = directive(request, "x-amz-metadata-directive")?.or_else(|| sets_metadata.then_some("REPLACE"));
-        let metadata = CopyMetadata::parse(request, directive)?;
+        let metadata = match directive {
+            None if is_update => CopyMetadata::of_named_headers(request),
+            _ => CopyMetadata::parse(request, directive)?,
+        };
         let settings = ObjectSettings::parse(request)?;
         let algorithm = request.headers.nonempty("x-amz-checksum-algorithm")?;
         let copy = Self {
@@ -139,11 +142,35 @@ impl CopyObject {
 pub enum CopyMetadata {
     /// Takes headers and user metadata from the source, and ignores those of the request.
     Copy,
+    /// Takes these headers from the request, and everything else from the source.
+    Amend(StandardHeaders),
     /// Takes all headers and user metadata from the request.
     Replace { headers: StandardHeaders, user_metadata: UserMetadata },
 }
 
 impl CopyMetadata {
+    /// Returns the source's headers, with the changes of [`Self::Amend`].
+    pub fn amend(&self, source: StandardHeaders) -> StandardHeaders {
+        let Self::Amend(named) = self.clone() else { return source };
+        StandardHeaders {
+            content_type: named.content_type.or(source.content_type),
+            content_encoding: named.content_encoding.or(source.content_encoding),
+            content_disposition: named.content_disposition.or(source.content_disposition),
+            content_language: named.content_language.or(source.content_language),
+            cache_control: named.cache_control.or(source.cache_control),
+            expires: named.expires.or(source.expires),
+            ..source
+        }
+    }
+
+    fn of_named_headers(request: RequestParameters<'_>) -> Self {
+        // HTTP libraries send these types when their caller has named none.
+        const FILLERS: [&str; 2] = ["application/octet-stream", "application/x-www-form-urlencoded"];
+        let mut named = read_standard_headers(request.headers.all());
+        named.content_type.take_if(|sent| FILLERS.iter().any(|filler| sent.starts_with(filler.as_bytes())));
+        if named == StandardHeaders::default() { Self::Copy } else { Self::Amend(named) }
+    }
+
     fn parse(request: RequestParameters<'_>, directive: Option<&str>) -> Result<Self, S3Error> {
         match directive {
             None | Some("COPY") => Ok(Self::Copy),

@@ -2,8 +2,9 @@
 
 use cairn_types::s3::OssAcl;
 
+use super::settings::only_in_s3;
 use crate::dialect::Dialect;
-use crate::error::{S3Error, S3ErrorCode};
+use crate::error::S3Error;
 use crate::header::RequestHeaders;
 use crate::response::{AccessControlOutput, IntoResponse, Owner, Response};
 use crate::xml::XmlWriter;
@@ -66,10 +67,7 @@ impl AclForm {
         match (self, word) {
             (Self::Grants, _) => Ok(ShownAcl::Grants(grants)),
             (Self::Word, Some(word)) => Ok(ShownAcl::Word(grants.owner, word)),
-            (Self::Word, None) => {
-                let message = "The ACL has grants that OSS cannot express. Read it with an S3 client, or replace it.";
-                Err(S3Error::with_message(S3ErrorCode::NotExpressible, message))
-            }
+            (Self::Word, None) => Err(only_in_s3("the grants of the ACL")),
         }
     }
 }

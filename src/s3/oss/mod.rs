@@ -11,5 +11,5 @@ pub mod overwrite;
 pub mod replication;
 pub(crate) mod request;
 pub mod rpc;
-mod settings;
+pub(crate) mod settings;
 pub mod style;

@@ -14,6 +14,15 @@ pub enum Overwrite {
 }
 
 impl Overwrite {
+    /// Returns the header that an upload stores for its completion. `oss2.resumable_upload` sends it only once.
+    pub fn to_stored(self) -> Option<(String, String)> {
+        (self == Self::OnlyWithVersioning).then(|| (NAME.to_owned(), "true".to_owned()))
+    }
+
+    pub fn from_stored(headers: &[(String, String)]) -> Self {
+        if headers.iter().any(|(name, _)| name == NAME) { Self::OnlyWithVersioning } else { Self::Allowed }
+    }
+
     pub(crate) fn of_headers(headers: &RequestHeaders<'_>) -> Result<Self, S3Error> {
         match headers.nonempty(NAME)? {
             None => Ok(Self::Allowed),

@@ -142,12 +142,16 @@ impl GetBucketConfiguration {
     }
 }
 
-pub(super) fn only_in_s3(part: &str) -> S3Error {
-    let message = format!("OSS's document cannot express {part}. Read this setting with an S3 client.");
-    S3Error::with_message(S3ErrorCode::NotExpressible, message)
+pub(crate) fn only_in_s3(part: &str) -> S3Error {
+    not_expressible(part, Dialect::S3)
 }
 
-fn only_in_oss(part: &str) -> S3Error {
-    let message = format!("S3's document cannot express {part}. Read this setting with an OSS client.");
+pub(crate) fn only_in_oss(part: &str) -> S3Error {
+    not_expressible(part, Dialect::Oss)
+}
+
+fn not_expressible(part: &str, only_in: Dialect) -> S3Error {
+    let (asked, able) = if only_in == Dialect::S3 { ("OSS", "S3") } else { ("S3", "OSS") };
+    let message = format!("{asked}'s document cannot express {part}. Read this setting with an {able} client.");
     S3Error::with_message(S3ErrorCode::NotExpressible, message)
 }

@@ -1,4 +1,12 @@
-"""Bad keys, headers and parameters in the OSS dialect, and the operations that are left out. See table.py."""
+"""Bad keys, headers and parameters in the OSS dialect, and the operations that are left out. See table.py.
+
+These errors need more than an arena, so their tests are in ../oss/:
+
+- CallbackFailed, which stores the object: test_oss_callback.py
+- InvalidObjectState and RestoreAlreadyInProgress, which need a tier: test_oss_classes.py
+- InvalidTargetLocation, which needs two regions: test_oss_replication.py
+- SecurityTokenExpired, which needs a wait: test_oss_sts.py
+"""
 
 from harness.raw_http import Request
 
@@ -8,16 +16,21 @@ LEFT_OUT = [
     "accessPoint",
     "accessmonitor",
     "asyncFetch",
+    "bucketArchiveDirectRead",
     "cname",
     "httpsConfig",
     "inventory",
     "metaQuery",
+    "metadataConfiguration",
     "objectWorm",
     "overwriteConfig",
+    "policyStatus",
     "publicAccessBlock",
     "qosInfo",
+    "quota",
     "redundancyTransition",
     "resourceGroup",
+    "userDefinedLogFieldsConfig",
     "worm",
 ]
 BAD_HEADERS = {
@@ -34,12 +47,54 @@ def reading_a_left_out_setting(arena: Arena, name: str) -> Request:
     return arena.oss("GET", None, query=[(name, None)])
 
 
+@oss_case(501, "NotImplemented", each=["GET", "PUT", "DELETE"])
+def callback_policy(arena: Arena, method: str) -> Request:
+    return arena.oss(method, None, query=[("policy", None), ("comp", "callback")])
+
+
+@oss_case(
+    501, "NotImplemented", each={"regions": ("regions", None), "boxes": ("cloudboxes", None), "tag": ("tag-key", "a")}
+)
+def left_out_listing(arena: Arena, parameter: tuple[str, str | None]) -> Request:
+    return arena.oss("GET", path="/", query=[parameter])
+
+
+@oss_case(501, "NotImplemented", each=["legalHold", "retention", "x-oss-ac-source-ip"])
+def left_out_parameter_of_a_read(arena: Arena, name: str) -> Request:
+    return arena.oss("GET", query=[(name, None)])
+
+
+@oss_case(501, "NotImplemented")
+def style_of_another_category(arena: Arena) -> Request:
+    return arena.oss("PUT", None, query=[("style", None), ("styleName", "s"), ("category", "video")])
+
+
+@oss_case(501, "NotImplemented")
+def header_of_an_answer_in_a_delete(arena: Arena) -> Request:
+    return arena.oss("DELETE", headers=[("x-oss-version-id", "null")])
+
+
+@oss_case(409, "BucketAlreadyExists")
+def same_bucket_with_another_class(arena: Arena) -> Request:
+    body = b"<CreateBucketConfiguration><StorageClass>IA</StorageClass></CreateBucketConfiguration>"
+    return arena.oss("PUT", None, body=body)
+
+
 @oss_case(501, "NotImplemented", each=["worm", "inventory"])
 def deleting_a_left_out_setting(arena: Arena, name: str) -> Request:
     return arena.oss("DELETE", None, query=[(name, None)])
 
 
-@oss_case(501, "NotImplemented", each={"rename": ["x-oss-rename"], "sequential": ["sequential", "uploads"]})
+@oss_case(
+    501,
+    "NotImplemented",
+    each={
+        "rename": ["x-oss-rename"],
+        "sequential": ["sequential", "uploads"],
+        "seal": ["seal"],
+        "clean": ["cleanRestoredObject"],
+    },
+)
 def left_out_operation_on_an_object(arena: Arena, names: list[str]) -> Request:
     return arena.oss("POST", query=[(name, None) for name in names])
 

@@ -29,7 +29,7 @@ def oss_service(store: Deployment, keys: Keys | None = None, signature: str = "v
     return oss2.Service(oss_auth(keys or store, signature, token), store.endpoint, region=store.region)
 
 
-def oss_v2(store: Deployment, keys: Keys | None = None) -> alibabacloud_oss_v2.Client:
+def oss_v2(store: Deployment, keys: Keys | None = None, signature: str = "v4") -> alibabacloud_oss_v2.Client:
     """Returns a client of the newer SDK, alibabacloud-oss-v2."""
     who = keys or store
     config = alibabacloud_oss_v2.config.load_default()
@@ -37,6 +37,7 @@ def oss_v2(store: Deployment, keys: Keys | None = None) -> alibabacloud_oss_v2.C
         who.access_key, who.secret_key
     )
     config.region, config.endpoint = store.region, store.endpoint
+    config.signature_version = signature
     return alibabacloud_oss_v2.Client(config)
 
 

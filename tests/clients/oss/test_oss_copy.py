@@ -115,11 +115,11 @@ def test_e1_a_copy_onto_itself_keeps_etag_and_crc(oss, s3, bucket, form):
         assert constants() == before and (copied.etag, copied.crc) == before[:2] and modified() > earlier
 
 
-@pytest.mark.parametrize("headers", [{}, {SSE: "AES256"}], ids=["plain", "managed"])
+@pytest.mark.parametrize("headers", [{}, {SSE: "KMS"}], ids=["kept", "named"])
 def test_an_object_that_leaves_kms_gets_its_md5_as_etag(oss, bucket, headers):
     etag = oss.put_object("a", BODY, headers={SSE: "KMS"}).etag
-    assert oss.copy_object(bucket, "a", "a", headers={SSE: "KMS"}).etag == etag
-    copied = oss.copy_object(bucket, "a", "a", headers=headers)
+    assert oss.copy_object(bucket, "a", "a", headers=headers).etag == etag
+    copied = oss.copy_object(bucket, "a", "a", headers={SSE: "AES256"})
     assert copied.etag == oss.head_object("a").etag == hashlib.md5(BODY).hexdigest().upper()
 
 

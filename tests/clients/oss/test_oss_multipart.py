@@ -78,3 +78,17 @@ def test_the_newer_sdk_uploads_copies_and_downloads(store, s3, bucket, tmp_path,
     client.copier().copy(v2.CopyObjectRequest(bucket=bucket, key="copy", source_bucket=bucket, source_key=key))
     client.downloader().download_file(v2.GetObjectRequest(bucket=bucket, key="copy"), str(tmp_path / "copy"))
     assert (tmp_path / "copy").read_bytes() == data == s3.get_object(Bucket=bucket, Key=key)["Body"].read()
+
+
+def test_an_upload_remembers_that_it_must_not_overwrite(oss):
+    """`oss2.resumable_upload` sends the header only when it begins the upload."""
+    upload = oss.init_multipart_upload("key", headers={"x-oss-forbid-overwrite": "true"}).upload_id
+    parts = [oss2.models.PartInfo(1, oss.upload_part("key", upload, 1, b"late").etag)]
+    oss.put_object("key", b"first")
+    with oss_refused(409, "FileAlreadyExists"):
+        oss.complete_multipart_upload("key", upload, parts)
+    assert oss.get_object("key").read() == b"first"
+    oss.delete_object("key")
+    for _ in range(2):
+        oss.complete_multipart_upload("key", upload, parts)
+    assert oss.get_object("key").read() == b"late"

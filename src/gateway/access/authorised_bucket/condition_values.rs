@@ -69,6 +69,22 @@ impl AuthorisedBucket {
         self.check_for_attempt(direct).await
     }
 
+    /// Requires further `rights`. From here on, conditions see `headers`, which describe `meta`, as the request's.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn require_as_if_sent(
+        &mut self,
+        rights: Vec<Right>,
+        meta: &ObjectMeta,
+        headers: Vec<(&'static str, String)>,
+    ) -> Result<(), S3Error> {
+        let overrides = &mut Arc::make_mut(&mut self.exchange.facts).overrides;
+        overrides.stored_headers = headers;
+        overrides.inferred_from = Some(Arc::new(meta.clone()));
+        self.require(rights).await
+    }
+
     /// Reads the settings of the upload that the request continues, if the operation has such condition keys. The
     /// settings never change, so they are read only once. A missing upload has no settings.
     pub(super) async fn read_upload_values(&mut self) -> Result<(), CallFailure> {

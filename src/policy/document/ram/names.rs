@@ -86,7 +86,10 @@ pub(in crate::document) fn principals(json: Json) -> Result<Vec<NamedPrincipal>,
     for (kind, json) in kinds {
         for text in texts("Principal", json, Scalars::TextOnly)? {
             named.push(match kind.as_str() {
-                "RAM" => principal(&text).ok_or(PolicyError::Principal { text })?,
+                "RAM" => principal(&text).ok_or_else(|| {
+                    let has_uid = text.split(':').any(|part| part.len() > 12 && part.parse::<u64>().is_ok());
+                    if has_uid { PolicyError::AlibabaUid { text } } else { PolicyError::Principal { text } }
+                })?,
                 "Service" => NamedPrincipal::Service(text),
                 _ => return Err(PolicyError::Principal { text: kind }),
             });

@@ -16,9 +16,12 @@ mod v4;
 #[cfg(test)]
 mod tests;
 
+use std::net::Ipv4Addr;
+
 use http::HeaderMap;
 
 pub(super) use self::form::parse_form;
+use self::proof::Hint;
 pub(super) use self::proof::OssProof;
 pub use self::rpc::RpcClaim;
 use super::claim::Proof;
@@ -28,6 +31,7 @@ use super::{
     AnonymousClaim, AuthScheme, AuthSettings, Claim, ClaimContext, Service, SignatureFacts, SignedClaim, header_v4,
     query_v4, refusal, v2,
 };
+use crate::address::host_name;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
 use crate::payload::{BodyProof, PayloadMode};
@@ -102,7 +106,7 @@ pub(super) fn parse(
     let mechanism = Mechanism::of(head, query)?;
     let (token, hash) = (session_token(head.headers, query)?, body_hash(head.headers)?);
     let request = Request { head, query, settings, context };
-    let signed = match mechanism {
+    let mut signed = match mechanism {
         Mechanism::None if token.is_some() => return Err(token_without_signature()),
         Mechanism::None => {
             return Ok(Claim::Anonymous(AnonymousClaim { body: hash.map_or(BodyProof::None, BodyProof::Sha256) }));
@@ -113,6 +117,9 @@ pub(super) fn parse(
         Mechanism::QueryV1 => v1::parse_query(&request)?,
         Mechanism::QueryV4 => v4::parse_query(&request)?,
     };
+    if let Some(host) = request.unknown_host() {
+        signed.proof.hint = Hint::UnknownHost(host, Box::new(signed.proof.hint));
+    }
     Ok(signed.into_claim(token, hash.map_or(PayloadMode::Unsigned, PayloadMode::Signed)))
 }
 
@@ -163,6 +170,13 @@ impl Request<'_> {
             .ok_or_else(|| refusal::denied("OSS authentication requires a valid Date or x-oss-date header."))?;
         refusal::check_skew(time, self.context.now)?;
         Ok((text, time))
+    }
+
+    /// Returns the request's host if it could name a bucket, but belongs to no configured domain.
+    fn unknown_host(&self) -> Option<String> {
+        let host = host_name(self.head).ok()?;
+        let is_known = self.head.known_host.is_some() || self.context.addressing.covers(&host);
+        (!is_known && host.contains('.') && host.parse::<Ipv4Addr>().is_err()).then_some(host)
     }
 
     /// Returns a parameter that a signed URL must have.

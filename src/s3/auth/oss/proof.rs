@@ -27,6 +27,9 @@ pub(super) enum Hint {
     CanonicalRequest(Vec<u8>),
     /// A query parameter that SDKs leave out of a V1 signature.
     UnknownParameter(String),
+    /// The request's host is below no configured domain, so the client may have signed another bucket. Holds the hint
+    /// that applies otherwise.
+    UnknownHost(String, Box<Hint>),
 }
 
 impl OssProof {
@@ -49,16 +52,27 @@ impl OssProof {
         if equal_in_constant_time(expected.as_bytes(), self.signature.as_bytes()) {
             return Ok(());
         }
-        let error = match &self.hint {
-            Hint::None => refusal::signature_does_not_match(),
-            Hint::CanonicalRequest(text) => {
+        Err(self.hint.refusal().element("StringToSign", String::from_utf8_lossy(&self.string_to_sign)))
+    }
+}
+
+impl Hint {
+    fn refusal(&self) -> S3Error {
+        match self {
+            Self::None => refusal::signature_does_not_match(),
+            Self::CanonicalRequest(text) => {
                 refusal::signature_does_not_match().element("CanonicalRequest", String::from_utf8_lossy(text))
             }
-            Hint::UnknownParameter(name) => S3Error::with_message(
+            Self::UnknownParameter(name) => S3Error::with_message(
                 S3ErrorCode::SignatureDoesNotMatch,
                 format!("The signature does not cover the query parameter {name}. Remove it, or use signature V4."),
             ),
-        };
-        Err(error.element("StringToSign", String::from_utf8_lossy(&self.string_to_sign)))
+            Self::UnknownHost(host, other) => {
+                let mut error = other.refusal();
+                let advice = "begins with a bucket's name, add its domain to the server's setting oss-domain.";
+                error.message = format!("{} If the host {host} {advice}", error.message).into();
+                error
+            }
+        }
     }
 }

@@ -15,8 +15,9 @@ use crate::error::{S3Error, S3ErrorCode};
 use crate::names::has;
 use crate::query::is_known_in_oss;
 
-/// The parameters that stay unsigned: the options of listings, and the credentials.
-const UNSIGNED: [&str; 20] = [
+/// The parameters that stay unsigned: the options of listings, the category of a style, and the credentials.
+const UNSIGNED: [&str; 21] = [
+    "category",
     "delimiter",
     "encoding-type",
     "fetch-owner",

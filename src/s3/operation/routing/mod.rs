@@ -187,6 +187,7 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
     if let Some((name, _)) = query.iter().find(|(name, _)| is_unknown_header(name)) {
         return Err(S3Error::not_implemented_parameter(name));
     }
+    let is_style_category = |name: &str, value: &str| (name, value) == ("category", "image") && query.has("style");
     let mut found: Option<&str> = None;
     for (name, value) in query.iter().filter(|(name, _)| !query.is_header_name(name)) {
         if has(sub_resources, name) {
@@ -200,7 +201,10 @@ fn sub_resource<'q>(method: &Method, resource: &Resource, query: &'q Query) -> R
             if !is_served(value) {
                 return Err(S3Error::not_implemented_parameter(&format!("x-id={value}")));
             }
-        } else if !has(read, name) {
+        } else if name == "comp" && query.dialect() == Dialect::Oss && is_read && !is_object {
+            // `?policy&comp=callback` is another setting than `?policy`.
+            return Err(S3Error::not_implemented_parameter(name));
+        } else if !has(read, name) && !is_style_category(name, value) {
             let is_ignored = is_read && (is_object || !value.is_empty()) && !has(not_built, name);
             if !is_ignored {
                 return Err(S3Error::not_implemented_parameter(name));

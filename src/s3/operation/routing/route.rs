@@ -130,7 +130,7 @@ impl S3Route {
         match name {
             // SDKs send the operation's name in `x-id`. `id` selects one of several configurations of the same kind.
             "x-id" => true,
-            "styleName" => sub_resource == Some("style"),
+            "category" | "styleName" => sub_resource == Some("style"),
             "id" if sub_resource.and_then(BucketConfiguration::from_name).is_some_and(|kind| kind.has_ids()) => true,
             _ => sub_resource == Some(name) || self.parameters.contains(&name),
         }

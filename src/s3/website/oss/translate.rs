@@ -5,8 +5,9 @@ use super::OssWebsite;
 use super::document::{SENT_ROOT, STORED, is_stored};
 use super::rule::{KEY_VARIABLE, new_prefix, number_of};
 use crate::dialect::Dialect;
-use crate::error::{S3Error, S3ErrorCode};
+use crate::error::S3Error;
 use crate::operation::{GetBucketConfiguration, PutBucketConfiguration};
+use crate::oss::settings::{only_in_oss, only_in_s3};
 use crate::website::Website;
 use crate::website::configuration::ROOT;
 use crate::xml::Element;
@@ -31,8 +32,8 @@ impl GetBucketConfiguration {
         let root = match (is_stored(stored), self.dialect) {
             (false, Dialect::S3) => Ok(ROOT.parse(stored)?),
             (true, Dialect::Oss) => Ok(STORED.parse(stored)?),
-            (false, Dialect::Oss) => to_oss(ROOT.parse(stored)?).map_err(|what| not_expressible("S3", what)),
-            (true, Dialect::S3) => to_s3(STORED.parse(stored)?).map_err(|what| not_expressible("OSS", what)),
+            (false, Dialect::Oss) => to_oss(ROOT.parse(stored)?).map_err(|Lacking(part)| only_in_s3(part)),
+            (true, Dialect::S3) => to_s3(STORED.parse(stored)?).map_err(|Lacking(part)| only_in_oss(part)),
         };
         Ok(Element { name: SENT_ROOT, ..root? }.to_xml())
     }
@@ -40,12 +41,6 @@ impl GetBucketConfiguration {
 
 /// Names the part of a document that has no counterpart.
 struct Lacking(&'static str);
-
-fn not_expressible(writer: &str, Lacking(what): Lacking) -> S3Error {
-    let message =
-        format!("The website has {what}, which only {writer}'s document can express. Use an {writer} client.");
-    S3Error::with_message(S3ErrorCode::NotExpressible, message)
-}
 
 fn refuse_if(is_present: bool, what: &'static str) -> Result<(), Lacking> {
     if is_present { Err(Lacking(what)) } else { Ok(()) }

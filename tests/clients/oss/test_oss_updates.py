@@ -1,0 +1,71 @@
+"""A copy onto itself changes only the attributes that it names."""
+
+import pytest
+
+from harness.identity import deny, policy
+from harness.oss_clients import oss_refused
+
+ACL, CLASS, SSE = "x-oss-object-acl", "x-oss-storage-class", "x-oss-server-side-encryption"
+
+
+def settings_of(oss):
+    shown = oss.head_object("key").headers
+    return {ACL: oss.get_object_acl("key").acl, CLASS: shown[CLASS], SSE: shown.get(SSE)}
+
+
+@pytest.mark.parametrize("acl, method", [("private", "AES256"), ("public-read", "KMS")])
+def test_an_update_keeps_acl_class_and_encryption_unless_it_names_them(oss, acl, method):
+    oss.put_bucket_acl("public-read")
+    settings = {ACL: acl, CLASS: "IA", SSE: method}
+    oss.put_object("key", b"text", headers=settings)
+    for change in ({}, {CLASS: "Standard"}, {SSE: "AES256"}, {ACL: "default"}):
+        oss.update_object_meta("key", {"Cache-Control": "no-cache"} | change)
+        settings |= change
+        assert (settings_of(oss), oss.get_object("key").read()) == (settings, b"text")
+
+
+def test_an_update_keeps_the_settings_that_only_s3_can_name(oss, s3, bucket):
+    at = {"Bucket": bucket, "Key": "key"}
+    own = {"ServerSideEncryption": "aws:kms:dsse", "StorageClass": "ONEZONE_IA", "WebsiteRedirectLocation": "/a"}
+    s3.put_object(**at, **own, Body=b"text", ACL="authenticated-read")
+    grants = s3.get_object_acl(**at)["Grants"]
+    oss.update_object_meta("key", {})
+    assert own.items() <= s3.head_object(**at).items() and s3.get_object_acl(**at)["Grants"] == grants
+
+
+@pytest.mark.parametrize(
+    "action, name, kept, seen, other",
+    [
+        ("s3:PutObject", ACL, "public-read", {"s3:x-amz-acl": "public-read"}, "private"),
+        ("s3:PutObjectAcl", ACL, "public-read", {"s3:x-amz-acl": "public-read"}, "private"),
+        ("s3:PutObject", CLASS, "IA", {"s3:x-amz-storage-class": "STANDARD_IA"}, "Standard"),
+        ("s3:PutObject", SSE, "AES256", {"s3:x-amz-server-side-encryption": "AES256"}, "KMS"),
+    ],
+)
+def test_conditions_see_the_kept_settings(oss, s3, bucket, action, name, kept, seen, other):
+    oss.put_object("key", b"text", headers={name: kept})
+    statement = deny(action, f"arn:aws:s3:::{bucket}/*", Principal="*", Condition={"StringEquals": seen})
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
+    with oss_refused(403, "AccessDenied"):
+        oss.update_object_meta("key", {})
+    oss.update_object_meta("key", {name: other})
+    assert settings_of(oss)[name] == other
+
+
+def test_an_update_without_a_directive_sets_the_headers_that_it_names(oss, bucket):
+    headers = {"Content-Type": "text/csv", "x-oss-meta-a": "1"}
+    oss.put_object("key", b"text", headers=headers)
+    for change in ({"Cache-Control": "no-cache"}, {"Content-Type": "text/html"}):
+        oss.copy_object(bucket, "key", "key", {"Content-Type": "application/octet-stream"} | change)
+        headers |= change
+        shown = oss.head_object("key").headers
+        assert {name: shown.get(name) for name in headers} == headers
+
+
+def test_an_update_takes_the_headers_of_an_answer(oss):
+    oss.append_object("key", 0, b"text", headers={"x-oss-meta-a": "1", "x-oss-tagging": "t=1"})
+    headers = oss.head_object("key").headers
+    headers["Cache-Control"] = "no-cache"
+    oss.update_object_meta("key", headers)
+    read = oss.get_object("key")
+    assert (read.read(), read.headers["x-oss-meta-a"], read.headers["Cache-Control"]) == (b"text", "1", "no-cache")
