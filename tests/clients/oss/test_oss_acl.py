@@ -218,3 +218,10 @@ def test_the_right_of_s3_to_set_an_acl_opens_no_objects(store, tenant, other):
     oss_bucket(store, name, tenant.user("bob", allow("s3:PutBucket*"))).put_bucket_acl("public-read")
     words = ["public-read", "public-read-write", "private"]
     assert [status_of(oss_bucket(store, name, ann).put_bucket_acl, word) for word in words] == [200, 403, 200]
+
+
+def test_a_ram_policy_that_only_denies_gives_no_right_to_open_objects(store, tenant):
+    ann = tenant.user("ann", allow("s3:PutBucketAcl"))
+    document = '{"Version": "1", "Statement": [{"Effect": "Deny", "Action": "oss:GetObject", "Resource": "*"}]}'
+    tenant.iam.put_user_policy(UserName="ann", PolicyName="ram", PolicyDocument=document)
+    assert status_of(oss_bucket(store, tenant.bucket, ann).put_bucket_acl, "public-read") == 403

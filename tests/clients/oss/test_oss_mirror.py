@@ -314,3 +314,18 @@ def test_a_standby_region_gets_referer_and_mirror_rules_and_stores_no_copy(own_r
     assert west.get_bucket_referer().referers == ["http://a.test/"]
     assert west.get_object("a").read() == b"from origin"
     assert "Contents" not in shop.client(own_regions.west).list_objects_v2(Bucket="photos")
+
+
+def test_a_late_replica_outranks_the_copy_of_a_mirror(server, site, origin):
+    source = OssSite(server)
+    for each in (source, site):
+        set_versioning(each.s3, each.name)
+    mirror(site.oss, origin.url)
+    origin.files["/a"] = (200, OLD, b"stale")
+    version = source.oss.put_object("a", b"new").versionid
+    assert read(site, "a") == b"stale"
+    source.oss.put_bucket_replication(ReplicationRule("r", site.name, f"oss-{site.oss.region}"))
+    wait_until(
+        lambda: version in [one.versionid for one in site.oss.list_object_versions().versions], "the replica arrives"
+    )
+    assert read(site, "a") == b"new"

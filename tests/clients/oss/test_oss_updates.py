@@ -69,3 +69,11 @@ def test_an_update_takes_the_headers_of_an_answer(oss):
     oss.update_object_meta("key", headers)
     read = oss.get_object("key")
     assert (read.read(), read.headers["x-oss-meta-a"], read.headers["Cache-Control"]) == (b"text", "1", "no-cache")
+
+
+def test_a_rollback_does_not_revive_the_acl_of_the_old_version(oss, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    old = oss.put_object("key", b"old", headers={ACL: "public-read"}).versionid
+    oss.put_object("key", b"new", headers={ACL: "private"})
+    oss.copy_object(bucket, "key", "key", params={"versionId": old})
+    assert oss.get_object_acl("key").acl != "public-read"
