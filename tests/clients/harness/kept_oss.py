@@ -54,6 +54,10 @@ def keep_oss(store: Deployment) -> None:
     append(store, 0, FIRST)
     append(store, len(FIRST), SECOND)
     call(store, "PUT", "/kinds/link", [("symlink", None)], (("x-oss-symlink-target", "log"),))
+    share_as_in_oss(store)
+
+
+def share_as_in_oss(store: Deployment) -> None:
     call(store, "PUT", "/shared/", [], (("x-oss-acl", "public-read"),))
     call(store, "PUT", "/shared/open", [], (("x-oss-object-acl", "public-read-write"),), SECOND)
     style = b"<Style><Content>image/resize,w_400</Content></Style>"
@@ -61,7 +65,7 @@ def keep_oss(store: Deployment) -> None:
     for name, document, part in SETTINGS:
         call(store, "PUT", "/shared/", [(name, None)], body=document.format(part).encode())
     statement = {"Effect": "Deny", "Principal": ["*"], "Action": "oss:DeleteObject", "Resource": "acs:oss:*:*:*"}
-    s3.put_bucket_policy(Bucket="shared", Policy=json.dumps({"Version": "1", "Statement": [statement]}))
+    store.s3().put_bucket_policy(Bucket="shared", Policy=json.dumps({"Version": "1", "Statement": [statement]}))
 
 
 def check_oss(store: Deployment) -> None:

@@ -7,7 +7,8 @@ import pytest
 from harness.accounts import new_account
 from harness.errors import refused
 from harness.identity import allow, deny, policy
-from harness.kept_data import FOLDER, restore, share_as_in_oss
+from harness.kept_data import FOLDER, restore
+from harness.kept_oss import share_as_in_oss
 from harness.oss_access import acs, ram, status_of
 from harness.oss_clients import oss_bucket, oss_refused
 from harness.waiting import wait_until
