@@ -15,7 +15,6 @@ use crate::error::ImportError;
 use crate::importer::Importer;
 use crate::limits::{PLANS_MAX, WHOLE_BYTES_MAX};
 use crate::plan::{Clues, Conflict, Fate, KeyPlan, KeySides, RowFate, listed_as};
-use crate::through::MIRRORED;
 use crate::transfer::{Beginning, Transfer};
 
 const NOT_SERVED: &str = "the source lists the object, but says that it is missing (404) when it is read";
@@ -244,9 +243,7 @@ impl<'a> Round<'a> {
             let latest = if self.plan.is_claimed { planned } else { now };
             // The start of the migration is the same for each attempt, so a large body can resume. An origin has none.
             let fallback = if planned == UnixMillis(0) { now } else { planned };
-            // A mirror's copy is a new object, so lifecycle rules count its days from now.
-            let modified = head.modified.filter(|_| importer.migration().id != MIRRORED);
-            placement.date_by(&head, modified.unwrap_or(fallback).min(latest));
+            placement.date_by(&head, head.modified.unwrap_or(fallback).min(latest));
             // A longer body needs the same order for each attempt, to find its pieces.
             if matches!(importer.migration().source, SourceAddress::Web(_)) && head.size <= Some(WHOLE_BYTES_MAX) {
                 placement.rank_by(now);

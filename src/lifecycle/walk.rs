@@ -200,7 +200,7 @@ impl<'a> Walk<'a> {
     }
 
     fn note_move(&mut self, version: &WalkedVersion, due: &DueMove) {
-        let since = due.at.max(version.row.last_modified()).max(self.progress.rules_since);
+        let since = due.at.max(version.row.aging_since()).max(self.progress.rules_since);
         if let Some(known) = self.progress.moves.iter_mut().find(|known| known.class == due.class) {
             known.since = known.since.min(since);
         } else {

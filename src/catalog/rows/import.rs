@@ -48,6 +48,8 @@ record! {
         2 => pub evidence: Evidence,
         /// Set if the source lists the version with another id, ETag or time than it has here.
         3 => pub at_source: Option<SourceVersion>,
+        /// The time at which a mirror rule made the copy. Lifecycle rules count from then.
+        4 => pub fetched: Option<UnixMillis>,
     }
 }
 

@@ -317,6 +317,11 @@ impl VersionRow {
         UnixMillis(self.order.time)
     }
 
+    /// Returns the time from which lifecycle rules count the days of a current version.
+    pub fn aging_since(&self) -> UnixMillis {
+        self.imported.as_ref().and_then(|imported| imported.fetched).unwrap_or(self.last_modified())
+    }
+
     /// Returns the time of a client's write by this cluster's clock.
     pub fn written_at(&self) -> UnixMillis {
         self.written.unwrap_or(UnixMillis(self.order.time))

@@ -880,6 +880,9 @@ fn imports(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     };
     let version = VersionRow { reserved_id: id, foreign_id, imported: Some(Box::new(imported)), ..Default::default() };
     golden.row("imported version", version_key(bucket, key, order(1_000)), version);
+    let imported = Imported { fetched: Some(UnixMillis(2_000)), ..Imported::default() };
+    let version = VersionRow { imported: Some(Box::new(imported)), ..VersionRow::default() };
+    golden.row("copy of a mirror rule", version_key(bucket, key, order(1_002)), version);
     let version = VersionRow { written: Some(UnixMillis(900)), ..VersionRow::default() };
     golden.row("version above an import from the future", version_key(bucket, key, order(1_001)), version);
     let share = ShareRow { has_old_tombstones: true, ..ShareRow::default() };

@@ -97,7 +97,7 @@ fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found
         let right = Right::on_object(action, key, read.version_id.clone());
         if bucket.may_on_version(&right, version) { Some(lock) } else { None }
     };
-    let expiration = || bucket.configuration().expiration(key.as_str(), version.last_modified(), named.size(), meta);
+    let expiration = || bucket.configuration().expiration(key.as_str(), version.aging_since(), named.size(), meta);
     ShownSettings {
         expiration: named.is_latest().then(expiration).flatten(),
         encryption: shown_encryption(content.meta.encryption.as_ref(), read.customer_key.as_ref()),

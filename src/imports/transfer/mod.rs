@@ -34,6 +34,7 @@ use crate::error::ImportError;
 use crate::importer::Importer;
 use crate::limits::WHOLE_BYTES_MAX;
 use crate::plan::{Placement, own_listing, source_version};
+use crate::through::MIRRORED;
 
 /// The source's first answer about a version.
 pub(crate) struct Beginning {
@@ -174,7 +175,9 @@ impl<'a> Transfer<'a> {
 
     fn imported(&self, row: &VersionRow, evidence: Evidence) -> Imported {
         let at_source = Some(source_version(self.entry)).filter(|listed| *listed != own_listing(row));
-        Imported { migration: self.importer.migration().id, evidence, at_source, ..Imported::default() }
+        let migration = self.importer.migration().id;
+        let fetched = (migration == MIRRORED).then(|| self.importer.rules().now);
+        Imported { migration, evidence, at_source, fetched, ..Imported::default() }
     }
 
     fn size(&self) -> Option<u64> {

@@ -9,7 +9,7 @@ pub fn subject_of(version: &WalkedVersion) -> Subject<'_> {
     let (standing, since) = match version.successor {
         Some(successor) => (Standing::Noncurrent { newer: version.newer_noncurrent }, row.noncurrent_since(successor)),
         None if row.is_marker() && version.versions == 1 => (Standing::LoneMarker, row.last_modified()),
-        None => (Standing::Current, row.last_modified()),
+        None => (Standing::Current, row.aging_since()),
     };
     let content = Content { size: row.facts.size, class: row.meta.class, tags: &row.meta.tags };
     Subject { key: version.key.as_str(), standing, since, content: (!row.is_marker()).then_some(content) }

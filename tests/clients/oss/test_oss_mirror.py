@@ -89,7 +89,7 @@ def test_a_resumable_download_asks_the_origin_once(site, origin, tmp_path):
     assert ((tmp_path / "a").read_bytes(), origin.lines()) == (body, ["GET /a"])
 
 
-def test_a_copy_has_the_time_of_its_fetch_for_head_get_and_lifecycle(server, site, origin):
+def test_a_copy_has_the_time_of_the_origin_but_ages_from_its_fetch(server, site, origin):
     origin.files["/a"] = (200, OLD, b"old")
     mirror(site.oss, origin.url)
     set_rules(site.s3, site.name, {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 30}})
@@ -97,7 +97,9 @@ def test_a_copy_has_the_time_of_its_fetch_for_head_get_and_lifecycle(server, sit
     # This reader fails if HEAD and GET disagree on the time.
     with site.v2.open_file(site.name, "a") as file:
         assert file.read() == b"old"
-    assert site.oss.head_object("a").last_modified >= began
+    shown = site.oss.head_object("a").headers
+    assert shown["Last-Modified"] == OLD["Last-Modified"]
+    assert oss2.http_to_unixtime(shown["x-oss-expiration"].split('"')[1]) >= began + 30 * 86_400
     walk(server)
     assert (keys(site), origin.lines()) == (["a"], ["GET /a"])
 
@@ -186,14 +188,17 @@ def test_first_readers_share_one_copy_and_a_write_in_the_meantime_wins(site, ori
 
 
 def test_a_reader_is_served_from_the_origin_while_a_slow_copy_goes_on(site, origin):
-    origin.put("a")
+    origin.files["/a"] = (200, OLD, b"from origin")
     mirror(site.oss, origin.url)
     released = Event()
     origin.before_body = lambda headers: "range" in headers or released.wait(30)
-    assert (read(site, "a", byte_range=(0, 3)), keys(site)) == (b"from", [])
+    first = site.oss.get_object("a", byte_range=(0, 3))
+    assert (first.read(), keys(site)) == (b"from", [])
     released.set()
     wait_until(lambda: keys(site) == ["a"], "the copy is stored")
-    assert read(site, "a") == b"from origin"
+    # A resumable download sends both conditions with each part.
+    same = {"If-Unmodified-Since": first.headers["Last-Modified"], "If-Match": first.headers["ETag"]}
+    assert read(site, "a", headers=same) == b"from origin"
 
 
 def test_a_visitor_gets_the_thumbnail_of_a_mirrored_picture(site, origin):

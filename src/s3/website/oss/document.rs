@@ -37,7 +37,8 @@ const REDIRECT: &[Shape] = &[
     Shape::built_only_as("MirrorSNI", "true"),
     Shape::built_only_as("MirrorAllowHeadObject", "true"),
     Shape::built_only_as("MirrorAllowGetImageInfo", "true"),
-    Shape::built_only_as("MirrorUserLastModified", "false"),
+    // Tools send the default `false`. The copy has the origin's time with both values.
+    Shape::boolean("MirrorUserLastModified"),
     Shape::built_only_as("MirrorAllowVideoSnapshot", "false"),
     Shape::built_only_as("MirrorIsExpressTunnel", "false"),
     Shape::built_only_as("MirrorPassOriginalSlashes", "false"),
