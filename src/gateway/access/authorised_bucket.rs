@@ -43,7 +43,7 @@ use cairn_model::buckets::{Bucket, Freshness, Moment, QualifiedName};
 
 use super::missing_object::{marker_error, name_missing_key};
 use super::right::{Right, ServedIn};
-use super::ruling::{TargetState, decide_right, require_allowed};
+use super::ruling::{TargetState, decide_right, is_allowed_by_ram, require_allowed};
 use crate::request::{CallFailure, Exchange, account_number, catalog_failed};
 
 /// A bucket that a request is allowed to use, with everything that is needed to repeat the access check.
@@ -235,8 +235,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// Returns whether a caller who may set the bucket's ACL may also open the objects with it. `s3:PutBucketAcl` and
     /// `WRITE_ACP` give no access to objects, but `oss:PutBucketAcl` does. So does the right to set the policy.
     pub(crate) fn may_open_objects(&self) -> bool {
-        let has_ram_policy = self.exchange.caller.permissions().policies.iter().any(|policy| policy.is_ram());
-        (has_ram_policy && self.exchange.writer() == self.bucket.access.owner)
+        is_allowed_by_ram(&self.exchange, &self.bucket, Action::PutBucketAcl)
             || self.check_rights(&[Right::on_bucket(Action::PutBucketPolicy)], &TargetState::Absent).is_ok()
     }
 

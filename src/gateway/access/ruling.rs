@@ -195,6 +195,17 @@ pub(super) fn is_allowed_on_open_object(exchange: &Exchange, bucket: &Bucket, ri
     decide_with_values(exchange, bucket, right, &state, &values_for_right(exchange, bucket, right, &state)).is_allowed()
 }
 
+/// Returns whether the caller's own RAM policies allow `action` on the bucket, without help from any other grant.
+pub(super) fn is_allowed_by_ram(exchange: &Exchange, bucket: &Bucket, action: Action) -> bool {
+    let mut permissions = exchange.caller.permissions().clone();
+    permissions.policies.retain(|policy| policy.is_ram());
+    let access = BucketAccess { policy: None, acl: None, ..bucket.access.clone() };
+    let (right, state) = (Right::on_bucket(action), TargetState::Absent);
+    let values = values_for_right(exchange, bucket, &right, &state);
+    !permissions.policies.is_empty()
+        && permissions.decide(action, AccessedResource::Bucket(&access), &values).is_allowed()
+}
+
 /// Returns whether `right` is allowed; `None` if other tags could give another decision.
 pub(super) fn decide_before_tags(
     exchange: &Exchange,

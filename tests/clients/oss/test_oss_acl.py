@@ -6,7 +6,7 @@ from botocore import UNSIGNED
 
 from harness.accounts import Keys, new_account, random_name
 from harness.errors import refused
-from harness.identity import allow
+from harness.identity import allow, deny
 from harness.oss_access import acs, ram, status_of
 from harness.oss_clients import oss_bucket, oss_refused
 from test_replication_admission import Pair
@@ -220,8 +220,11 @@ def test_the_right_of_s3_to_set_an_acl_opens_no_objects(store, tenant, other):
     assert [status_of(oss_bucket(store, name, ann).put_bucket_acl, word) for word in words] == [200, 403, 200]
 
 
-def test_a_ram_policy_that_only_denies_gives_no_right_to_open_objects(store, tenant):
+@pytest.mark.parametrize(
+    "statement",
+    [deny("oss:GetObject"), allow("oss:GetObject"), allow("oss:PutBucketAcl", "acs:oss:*:*:another-bucket")],
+)
+def test_a_ram_policy_about_other_things_gives_no_right_to_open_objects(store, tenant, statement):
     ann = tenant.user("ann", allow("s3:PutBucketAcl"))
-    document = '{"Version": "1", "Statement": [{"Effect": "Deny", "Action": "oss:GetObject", "Resource": "*"}]}'
-    tenant.iam.put_user_policy(UserName="ann", PolicyName="ram", PolicyDocument=document)
+    tenant.iam.put_user_policy(UserName="ann", PolicyName="ram", PolicyDocument=ram(statement))
     assert status_of(oss_bucket(store, tenant.bucket, ann).put_bucket_acl, "public-read") == 403
