@@ -115,7 +115,7 @@ async fn try_copy(
     let found = unlocked(exchange, found, copy.source_customer_key.as_ref()).await?;
 
     let kept = match is_update {
-        true => Some(Box::pin(keep_settings(exchange, bucket, copy, &found.version().meta)).await?),
+        true => Some(Box::pin(keep_settings(exchange, bucket, copy, &found)).await?),
         false => None,
     };
     let (copy, protection) = kept.as_deref().map_or((copy, protection), |(copy, protection)| (copy, protection));

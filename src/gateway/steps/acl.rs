@@ -68,11 +68,6 @@ impl ResolvedAcl {
         acl.if_caller_may_share(exchange)?.if_format_allows(exchange).await
     }
 
-    /// Reads the ACL of a stored object, for a new version that keeps it.
-    pub(super) fn of_stored(exchange: &Exchange, stored: Bytes) -> Result<Self, S3Error> {
-        Self::Grants(Acl::decode(stored).map_err(|_| S3ErrorCode::AccessDenied)?).if_caller_may_share(exchange)
-    }
-
     async fn if_format_allows(self, exchange: &Exchange) -> Result<Self, S3Error> {
         if self.is_public_in_oss() {
             Box::pin(require_format(exchange, IAM_FORMAT, "A public ACL of OSS")).await?;
@@ -96,7 +91,7 @@ impl ResolvedAcl {
         }
     }
 
-    fn if_caller_may_share(self, exchange: &Exchange) -> Result<Self, S3Error> {
+    pub(super) fn if_caller_may_share(self, exchange: &Exchange) -> Result<Self, S3Error> {
         let shares = match &self {
             Self::Nothing
             | Self::Canned(CannedAcl::Private | CannedAcl::BucketOwnerRead | CannedAcl::BucketOwnerFullControl) => {
@@ -122,7 +117,7 @@ impl ResolvedAcl {
         }
     }
 
-    fn object_owner<'a>(&self, bucket: &'a BucketAccess, writer: &'a CanonicalId) -> &'a CanonicalId {
+    pub(super) fn object_owner<'a>(&self, bucket: &'a BucketAccess, writer: &'a CanonicalId) -> &'a CanonicalId {
         if bucket.takes_new_objects() {
             return &bucket.owner;
         }

@@ -1,8 +1,9 @@
 """A copy onto itself changes only the attributes that it names."""
 
 import pytest
+from oss2.exceptions import AccessDenied
 
-from harness.identity import deny, policy
+from harness.identity import Tenant, deny, policy
 from harness.oss_clients import oss_refused
 
 ACL, CLASS, SSE = "x-oss-object-acl", "x-oss-storage-class", "x-oss-server-side-encryption"
@@ -71,9 +72,29 @@ def test_an_update_takes_the_headers_of_an_answer(oss):
     assert (read.read(), read.headers["x-oss-meta-a"], read.headers["Cache-Control"]) == (b"text", "1", "no-cache")
 
 
-def test_a_rollback_does_not_revive_the_acl_of_the_old_version(oss, s3, bucket):
+@pytest.mark.parametrize(
+    "before, after", [("public-read", "default"), ("authenticated-read", "private"), ("private", "private")]
+)
+def test_a_rollback_does_not_revive_the_grants_of_the_old_version(oss, s3, bucket, before, after):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
-    old = oss.put_object("key", b"old", headers={ACL: "public-read"}).versionid
+    old = s3.put_object(Bucket=bucket, Key="key", Body=b"old", ACL=before)["VersionId"]
     oss.put_object("key", b"new", headers={ACL: "private"})
     oss.copy_object(bucket, "key", "key", params={"versionId": old})
-    assert oss.get_object_acl("key").acl != "public-read"
+    assert oss.get_object_acl("key").acl == after
+
+
+def test_the_grants_of_the_last_owner_pass_to_the_account_that_updates(store, oss, s3, bucket):
+    writer = Tenant(store).s3
+    own, other = (client.list_buckets()["Owner"]["ID"] for client in (s3, writer))
+    s3.put_bucket_acl(Bucket=bucket, GrantFullControl=f"id={own}", GrantWrite=f"id={other}")
+    writer.put_object(Bucket=bucket, Key="key", Body=b"text", ACL="bucket-owner-read")
+    oss.update_object_meta("key", {})
+    assert {grant["Grantee"]["ID"] for grant in s3.get_object_acl(Bucket=bucket, Key="key")["Grants"]} == {own}
+    assert oss.get_object_acl("key").acl == "private"
+
+
+def test_the_refusal_of_a_kept_acl_names_its_cause(oss, s3, bucket):
+    oss.put_object("key", b"text", headers={ACL: "public-read"})
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"BlockPublicAcls": True})
+    with pytest.raises(AccessDenied, match="would keep an ACL"):
+        oss.update_object_meta("key", {})
