@@ -45,6 +45,9 @@ pub const TRANSIT_FORMAT: FormatNumber = FormatNumber(2);
 /// From this format on, a bucket can have styles for pictures.
 pub const STYLES_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, CORS rules can have `ResponseVary`, and replication rules can have the labels of OSS.
+pub const OSS_SETTINGS_FORMAT: FormatNumber = FormatNumber(2);
+
 /// From this format on, the logs of metadata nodes count renewals, which reveal a snapshot of a running node.
 pub const RENEWALS_FORMAT: FormatNumber = FormatNumber(2);
 

@@ -7,9 +7,6 @@ use cairn_types::FormatNumber;
 
 use crate::request::{Exchange, catalog_failed};
 
-/// From this format on, CORS rules can have `ResponseVary`, and replication rules can have the labels of OSS.
-pub(crate) const OSS_SETTINGS_FORMAT: FormatNumber = FormatNumber(2);
-
 /// Answers `NotImplemented` until the cluster has reached [`LIFECYCLE_FORMAT`]. The message names `operation`.
 pub(crate) async fn require_lifecycle_format(exchange: &Exchange, operation: &str) -> Result<(), S3Error> {
     require_format(exchange, LIFECYCLE_FORMAT, operation).await

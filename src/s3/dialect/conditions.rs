@@ -5,6 +5,7 @@ use cairn_types::s3::OssAcl;
 use super::Dialect;
 use crate::head::RequestHead;
 use crate::oss::acl::OBJECT_ACL;
+use crate::oss::overwrite;
 
 impl RequestHead<'_> {
     /// Returns the value of the header `name` in an S3 request with the same meaning. An invalid value stays as it is;
@@ -34,6 +35,6 @@ impl RequestHead<'_> {
     /// Returns whether the request forbids replacing an object in a bucket without versioning.
     pub fn forbids_overwrite(&self) -> bool {
         self.dialect == Dialect::Oss
-            && self.header("x-oss-forbid-overwrite").is_some_and(|text| text.eq_ignore_ascii_case("true"))
+            && self.header(overwrite::NAME).is_some_and(|text| text.eq_ignore_ascii_case("true"))
     }
 }

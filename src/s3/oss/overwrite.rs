@@ -3,7 +3,7 @@
 use crate::error::S3Error;
 use crate::header::RequestHeaders;
 
-const NAME: &str = "x-oss-forbid-overwrite";
+pub(crate) const NAME: &str = "x-oss-forbid-overwrite";
 
 /// Whether a write may replace an object.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]

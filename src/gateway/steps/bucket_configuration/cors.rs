@@ -1,5 +1,6 @@
 //! `?cors`: stored as a document.
 
+use cairn_catalog::format::OSS_SETTINGS_FORMAT;
 use cairn_model::buckets::Bucket;
 use cairn_s3::S3Error;
 use cairn_s3::cors::CorsConfiguration;
@@ -8,7 +9,7 @@ use cairn_s3::response::Response;
 
 use super::{Change, unreadable_document};
 use crate::request::Exchange;
-use crate::steps::format::{OSS_SETTINGS_FORMAT, require_format};
+use crate::steps::format::require_format;
 
 /// Returns the configuration, or `None` if the bucket has no rules.
 pub(crate) fn response(bucket: &Bucket, get: &GetBucketConfiguration) -> Result<Option<Response>, S3Error> {

@@ -1,6 +1,7 @@
 //! `?replication`: stored as a document. Unlike other documents, it is written by `cairn-replication`: before the rules
 //! are stored, each destination must be added as a reader of the bucket's feed of changes.
 
+use cairn_catalog::format::OSS_SETTINGS_FORMAT;
 use cairn_model::buckets::{Bucket, QualifiedName};
 use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
 use cairn_replication::destinations::{self, Source};
@@ -14,7 +15,7 @@ use cairn_types::s3::StorageClass;
 use super::{Change, unreadable_document};
 use crate::access::{AuthorisedBucket, require_on_all_keys};
 use crate::request::{Caller, Exchange, catalog_failed};
-use crate::steps::format::{OSS_SETTINGS_FORMAT, require_format};
+use crate::steps::format::require_format;
 
 pub(super) fn stored(bucket: &Bucket) -> Result<Rules, S3Error> {
     Rules::of_documents(&bucket.documents).map_err(|_| unreadable_document(BucketConfiguration::Replication))
