@@ -11,11 +11,12 @@ from datetime import timedelta
 import pytest
 from botocore.exceptions import ClientError
 
-from harness import forms
+from harness import forms, pictures
 from harness.accounts import admin_cli, new_account, random_name
 from harness.errors import refused
 from harness.files import pattern
 from harness.kept_data import FOLDER, restore
+from harness.oss_clients import oss_bucket
 from harness.oss_signing import oss_signer
 from harness.raw_http import connect, read_response, send
 from harness.signing import now, plain
@@ -36,6 +37,7 @@ class Scene:
 
     store: object
     bucket: str
+    written: bytes = BODY
 
     def __post_init__(self):
         self.admin, self.writer = self.store.s3(), self.store.s3(gateway=1)
@@ -133,8 +135,8 @@ def archive(scene, acl):
     return scene.paused("archive.tar", [EXTRACT, ("x-amz-acl", acl)], entry(KEY, BODY) + END)
 
 
-def oss_request(scene, method, query, headers=(), body=b""):
-    request = plain(method, f"/{scene.bucket}/{KEY}", scene.store.host, query, headers, body)
+def oss_request(scene, method, query, headers=(), body=b"", key=KEY):
+    request = plain(method, f"/{scene.bucket}/{key}", scene.store.host, query, headers, body)
     return oss_signer(scene.store).sign(request)
 
 
@@ -145,8 +147,18 @@ def oss_append(scene, acl):
     return lambda: scene.raw(oss_request(scene, "POST", [("append", None), ("position", "10")], body=BODY[10:]))
 
 
+def save_picture(scene, acl):
+    """Stores a picture in place of `BODY`."""
+    oss, recipe = oss_bucket(scene.store, scene.bucket), "image/format,bmp"
+    oss.put_object("photo", pictures.saved(pictures.scene()))
+    scene.written = oss.get_object("photo", process=recipe).read()
+    body = f"x-oss-process={recipe}|sys/saveas,o_{pictures.b64(KEY)}".encode()
+    request = oss_request(scene, "POST", [("x-oss-process", None)], [("x-oss-object-acl", acl)], body, "photo")
+    return lambda: scene.raw(request)
+
+
 APPENDS = [first_append, append, oss_append]
-WRITES = [put, form, copy, copy_onto_itself, complete, rename, archive, *APPENDS]
+WRITES = [put, form, copy, copy_onto_itself, complete, rename, archive, save_picture, *APPENDS]
 
 
 def delete(scene, _):
@@ -215,7 +227,7 @@ def test_a_new_version_gets_the_default_encryption(scene, operation, algorithm):
     encrypt_by_default(scene.admin, scene.bucket, SSEAlgorithm=algorithm)
     finish()
     found = scene.admin.get_object(**scene.at, ChecksumMode="ENABLED")
-    assert (found.get("ServerSideEncryption"), found["Body"].read()) == (algorithm, BODY)
+    assert (found.get("ServerSideEncryption"), found["Body"].read()) == (algorithm, scene.written)
     assert scene.admin.list_multipart_uploads(Bucket=scene.bucket).get("Uploads", []) == []
 
 
@@ -278,7 +290,7 @@ def test_a_lifted_block_stops_nothing(scene, operation):
     scene.writer.list_objects_v2(Bucket=scene.bucket)
     scene.admin.delete_public_access_block(Bucket=scene.bucket)
     finish()
-    assert scene.admin.get_object(**scene.at)["Body"].read() == BODY
+    assert scene.admin.get_object(**scene.at)["Body"].read() == scene.written
 
 
 def test_a_change_of_other_tags_does_not_refuse_a_write(scene):
