@@ -13,6 +13,7 @@ from harness.console import AWKWARD_TEXTS
 from harness.console_http import Visitor
 from harness.deployment import DOMAIN
 from harness.identity import Tenant, allow, deny
+from harness.oss_clients import oss_bucket
 from harness.processes import run
 from harness.waiting import wait_until
 
@@ -105,6 +106,14 @@ def test_a_share_link_never_shows_later_content(store, tenant, owner):
     assert fetch(by_id).data == b"second"
     assert fetch(owner.link("share", **at, version_id="null")).data == b"text"
     assert all(b"was replaced" in fetch(url).data for url in (unversioned, without_id))
+
+
+def test_a_share_link_follows_a_symlink_until_its_target_changes(store, tenant, owner):
+    oss_bucket(store, tenant.bucket, tenant.account).put_symlink("file", "link")
+    url = owner.link("share", bucket=tenant.bucket, key="link", seconds=600)
+    assert fetch(url).data == b"text"
+    tenant.s3.put_object(Bucket=tenant.bucket, Key="file", Body=b"second")
+    assert b"was replaced" in fetch(url).data
 
 
 def test_a_share_link_names_the_public_url_and_any_key_survives_a_browser(own_server, visit):
