@@ -151,7 +151,7 @@ def part_of(test: pytest.Function) -> Part:
         return Part.CORE if names & CORE_SCENARIOS else Part.CONSOLE
     if test.path.is_relative_to(MIGRATION):
         return Part.CORE if names & CORE_SCENARIOS else Part.MIGRATION
-    if test.path.is_relative_to(OSS):
+    if test.path.is_relative_to(OSS) or is_bad_oss_request(test):
         return Part.CORE if names & CORE_SCENARIOS else Part.OSS
     if test.path.is_relative_to(HADOOP):
         return Part.HADOOP
@@ -180,6 +180,11 @@ def names_of(test: pytest.Function) -> set[str]:
     """Returns the names by which a table can refer to a test: its file, function, case, fixtures and clients."""
     file = test.path.name
     return {file, f"{file}::{test.originalname}", f"{file}::{test.name}", *test.fixturenames, *clients_of(test)}
+
+
+def is_bad_oss_request(test: pytest.Function) -> bool:
+    bad = parameters_of(test).get("bad")
+    return test.path.name == "test_bad_inputs.py" and bad is not None and bad.is_oss()
 
 
 def kind_of(test: pytest.Function) -> str:
