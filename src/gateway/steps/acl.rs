@@ -269,7 +269,7 @@ fn account_of(grant: &Grant) -> Option<&CanonicalId> {
     }
 }
 
-fn acl_error(error: AclError) -> S3Error {
+pub(super) fn acl_error(error: AclError) -> S3Error {
     match error {
         AclError::NotOfObjects => {
             S3Error::invalid_argument("x-amz-acl", CannedAcl::LogDeliveryWrite.as_str(), "Invalid canned ACL")

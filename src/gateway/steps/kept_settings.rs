@@ -1,7 +1,7 @@
 //! The settings that an object keeps when a request updates its other attributes.
 
-use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta};
-use cairn_policy::{Acl, Action};
+use cairn_catalog::rows::{Encryption, EncryptionMode};
+use cairn_policy::{Acl, Action, BucketAccess};
 use cairn_s3::acl::RequestedAcl;
 use cairn_s3::encryption::{EncryptionMethod, KeyContext, KmsLayers, RequestedEncryption};
 use cairn_s3::header::WebsiteRedirect;
@@ -11,7 +11,7 @@ use cairn_types::CanonicalId;
 use cairn_types::record::Record;
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, Permission, StorageClass};
 
-use super::acl::{ResolvedAcl, acl_headers};
+use super::acl::{ResolvedAcl, acl_error, acl_headers};
 use super::new_object::{Protection, SentChecksum};
 use crate::access::{Admitted, AuthorisedBucket, Right, storage_headers};
 use crate::request::Exchange;
@@ -25,18 +25,12 @@ pub(crate) async fn keep_settings(
     found: &Admitted,
 ) -> Result<Box<(CopyObject, Protection)>, S3Error> {
     let stored = &found.version().meta;
-    let is_rollback = copy.source.version_id.is_some() && !found.is_latest();
     let (mut copy, mut kept) = (copy.clone(), stored.clone());
-    let settings = &mut copy.settings;
-    let names_acl = settings.acl != RequestedAcl::Unspecified || exchange.facts.head().removes_acl();
+    let names_acl = copy.settings.acl != RequestedAcl::Unspecified || exchange.facts.head().removes_acl();
     kept.owner = ResolvedAcl::Nothing.object_owner(bucket.access(), &exchange.writer()).clone();
-    let acl = kept.acl.take().filter(|_| !names_acl && bucket.access().ownership.has_acls());
-    let acl = acl.map(Acl::decode).transpose().map_err(|_| S3ErrorCode::AccessDenied)?;
-    let acl = match is_rollback {
-        true => acl.and_then(|acl| without_old_grants(&acl, &kept.owner)),
-        false => acl.map(|acl| for_new_owner(acl, stored, &kept.owner)),
-    };
+    let acl = if names_acl { None } else { kept_acl(bucket.access(), &copy, found, &kept.owner)? };
     kept.acl = acl.as_ref().map(Acl::encode);
+    let settings = &mut copy.settings;
     kept.encryption.take_if(|_| !settings.encryption.is_none());
 
     let mut headers = acl_headers(bucket.access(), &kept)?;
@@ -65,20 +59,33 @@ pub(crate) async fn keep_settings(
     Ok(Box::new((copy, protection)))
 }
 
-/// Returns the ACL for the copy of an older version, whose grants may have been withdrawn since. A public version
-/// follows the bucket, like any new object. Every other version with an ACL stays closed in a public bucket.
-fn without_old_grants(acl: &Acl, owner: &CanonicalId) -> Option<Acl> {
-    let is_public = acl.grants.contains(&Grant::to_group(Group::AllUsers, Permission::Read));
-    (!is_public).then(|| Acl::private(owner))
-}
-
-/// Moves the grants of the object's last owner to `owner`. An update is a write, so it can change the owner.
-fn for_new_owner(mut acl: Acl, stored: &ObjectMeta, owner: &CanonicalId) -> Acl {
-    let last = Grantee::Account(stored.owner.clone());
-    for grant in acl.grants.iter_mut().filter(|grant| grant.grantee == last) {
-        grant.grantee = Grantee::Account(owner.clone());
+/// Returns the ACL for the new version of `owner`. An update is a write, so it can change the owner.
+///
+/// The grants of an older version may have been withdrawn since. If that version was public, the copy follows the
+/// bucket like any new object. Otherwise the copy stays closed, also in a public bucket.
+fn kept_acl(
+    bucket: &BucketAccess,
+    copy: &CopyObject,
+    found: &Admitted,
+    owner: &CanonicalId,
+) -> Result<Option<Acl>, S3Error> {
+    let stored = &found.version().meta;
+    let Some(encoded) = stored.acl.clone().filter(|_| bucket.ownership.has_acls()) else { return Ok(None) };
+    let Ok(acl) = Acl::decode(encoded) else { return Err(S3ErrorCode::AccessDenied.into()) };
+    let is_older = copy.source.version_id.is_some() && !found.is_latest();
+    if !is_older && stored.owner == *owner {
+        return Ok(Some(acl));
     }
-    acl
+    if is_older && acl.grants.contains(&Grant::to_group(Group::AllUsers, Permission::Read)) {
+        return Ok(None);
+    }
+    let others = acl.grants.into_iter().filter(|grant| match &grant.grantee {
+        Grantee::Account(account) if account == owner => false,
+        Grantee::Account(account) if *account == bucket.owner => true,
+        Grantee::Account(account) => !is_older && *account != stored.owner,
+        Grantee::Group(_) => !is_older,
+    });
+    Acl::new(Acl::private(owner).grants.into_iter().chain(others).collect()).map(Some).map_err(acl_error)
 }
 
 fn explain(error: S3Error) -> S3Error {

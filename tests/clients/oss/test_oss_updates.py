@@ -3,8 +3,8 @@
 import pytest
 from oss2.exceptions import AccessDenied
 
-from harness.identity import Tenant, deny, policy
-from harness.oss_clients import oss_refused
+from harness.identity import Tenant, allow, deny, policy
+from harness.oss_clients import oss_bucket, oss_refused
 
 ACL, CLASS, SSE = "x-oss-object-acl", "x-oss-storage-class", "x-oss-server-side-encryption"
 
@@ -91,6 +91,24 @@ def test_the_grants_of_the_last_owner_pass_to_the_account_that_updates(store, os
     oss.update_object_meta("key", {})
     assert {grant["Grantee"]["ID"] for grant in s3.get_object_acl(Bucket=bucket, Key="key")["Grants"]} == {own}
     assert oss.get_object_acl("key").acl == "private"
+
+
+def test_the_owner_of_the_bucket_keeps_its_grant_when_a_partner_updates(store, oss, s3, bucket):
+    partner = Tenant(store).account
+    statement = allow("s3:*", f"arn:aws:s3:::{bucket}/*", Principal={"AWS": partner.account_id})
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
+    oss.put_object("key", b"text", headers={ACL: "private"})
+    oss_bucket(store, bucket, partner).update_object_meta("key", {})
+    assert (oss.get_object("key").read(), oss.get_object_acl("key").acl) == (b"text", "private")
+
+
+def test_an_unknown_encryption_is_refused_in_a_put_and_in_an_update(oss):
+    oss.put_object("key", b"text")
+    with oss_refused(400, "InvalidEncryptionAlgorithmError"):
+        oss.put_object("key", b"other", headers={SSE: "DES"})
+    with oss_refused(400, "InvalidEncryptionAlgorithmError"):
+        oss.update_object_meta("key", {SSE: "DES"})
+    assert oss.get_object("key").read() == b"text"
 
 
 def test_the_refusal_of_a_kept_acl_names_its_cause(oss, s3, bucket):
