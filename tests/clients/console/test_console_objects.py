@@ -17,6 +17,7 @@ from harness.console_objects import (
     store_many,
 )
 from harness.identity import allow
+from harness.oss_clients import oss_bucket
 from harness.tiers import fill_bucket, names_in
 
 SCROLL_TO_END = "document.querySelector('main').scrollTo(0, 1e9)"
@@ -88,6 +89,18 @@ def test_awkward_keys_are_searched_opened_and_deleted(store, s3, bucket, visit):
     console.submit("Delete")
     console.sees("This bucket is empty")
     assert names_in(s3, bucket) == []
+
+
+def test_a_symlink_is_deleted_in_the_list_and_its_target_stays(store, s3, bucket, visit):
+    fill_bucket(s3, bucket, {"target": b"text"})
+    oss_bucket(store, bucket).put_symlink("target", "links/link")
+    console = visit(store, folder_view(bucket, "links/"))
+    expect(names(console)).to_have_text(["link"])
+    console.field("Select all loaded items").check()
+    console.page.keyboard.press("Delete")
+    console.submit("Delete")
+    expect(names(console)).to_have_count(0)
+    assert names_in(s3, bucket) == ["target"]
 
 
 def test_a_new_folder_may_have_any_name_that_s3_allows(store, s3, bucket, visit):
