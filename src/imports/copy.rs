@@ -15,6 +15,7 @@ use crate::error::ImportError;
 use crate::importer::Importer;
 use crate::limits::{PLANS_MAX, WHOLE_BYTES_MAX};
 use crate::plan::{Clues, Conflict, Fate, KeyPlan, KeySides, RowFate, listed_as};
+use crate::through::MIRRORED;
 use crate::transfer::{Beginning, Transfer};
 
 const NOT_SERVED: &str = "the source lists the object, but says that it is missing (404) when it is read";
@@ -244,8 +245,10 @@ impl<'a> Round<'a> {
             // The start of the migration is the same for each attempt, so a large body can resume. An origin has none.
             let fallback = if planned == UnixMillis(0) { now } else { planned };
             placement.date_by(&head, head.modified.unwrap_or(fallback).min(latest));
-            // A longer body needs the same order for each attempt, to find its pieces.
-            if matches!(importer.migration().source, SourceAddress::Web(_)) && head.size <= Some(WHOLE_BYTES_MAX) {
+            // A longer body needs the same order for each attempt, to find its pieces. A mirror gives that up,
+            // because its copies are often deleted and fetched again.
+            let may_resume = head.size > Some(WHOLE_BYTES_MAX) && importer.migration().id != MIRRORED;
+            if matches!(importer.migration().source, SourceAddress::Web(_)) && !may_resume {
                 placement.rank_by(now);
             }
         }

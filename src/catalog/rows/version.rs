@@ -319,7 +319,7 @@ impl VersionRow {
 
     /// Returns the time from which lifecycle rules count the days of a current version.
     pub fn aging_since(&self) -> UnixMillis {
-        self.imported.as_ref().and_then(|imported| imported.fetched).unwrap_or(self.last_modified())
+        self.imported.as_ref().and_then(|imported| imported.fetched).unwrap_or_else(|| self.last_modified())
     }
 
     /// Returns the time of a client's write by this cluster's clock.

@@ -105,8 +105,8 @@ def test_a_copy_has_the_time_of_the_origin_but_ages_from_its_fetch(server, site,
 
 
 @pytest.mark.parametrize("action", ["ALL", "PUT"])
-@pytest.mark.parametrize("set_by", ["owner", "operator"])
-def test_a_key_that_is_fetched_again_is_replicated_again(server, site, origin, action, set_by):
+@pytest.mark.parametrize("set_by, repeats", [("owner", 1), ("owner", 22 << 20), ("operator", 1)])
+def test_a_key_that_is_fetched_again_is_replicated_again(server, site, origin, action, set_by, repeats):
     replica = OssSite(server)
     for each in (site, replica):
         set_versioning(each.s3, each.name)
@@ -115,7 +115,7 @@ def test_a_key_that_is_fetched_again_is_replicated_again(server, site, origin, a
     else:
         admin_cli(server).call("origin", "set", site.name, origin.url)
     site.oss.put_bucket_replication(ReplicationRule("r", replica.name, f"oss-{site.oss.region}", action_list=[action]))
-    for body in (b"one", b"two"):
+    for body in (b"one" * repeats, b"two" * repeats):
         origin.files["/a"] = (200, OLD, body)
         assert read(site, "a") == body
         wait_until(lambda body=body: keys(replica) and read(replica, "a") == body, "the copy is replicated")
