@@ -247,7 +247,8 @@ impl<'a> Round<'a> {
             placement.date_by(&head, head.modified.unwrap_or(fallback).min(latest));
             // A longer body needs the same order for each attempt, to find its pieces. A mirror gives that up,
             // because its copies are often deleted and fetched again.
-            let may_resume = head.size > Some(WHOLE_BYTES_MAX) && importer.migration().id != MIRRORED;
+            let has_fixed_time = head.modified.is_some_and(|modified| modified <= latest);
+            let may_resume = head.size > Some(WHOLE_BYTES_MAX) && has_fixed_time && importer.migration().id != MIRRORED;
             if matches!(importer.migration().source, SourceAddress::Web(_)) && !may_resume {
                 placement.rank_by(now);
             }

@@ -93,6 +93,8 @@ pub struct Placement {
     pub replaces: Option<VersionOrder>,
     /// The same, if the copy must have a higher order.
     floor: Option<VersionOrder>,
+    /// Whether `order` depends on the time of this attempt. No later attempt finds the pieces of such a copy.
+    pub(crate) is_ranked_by_fetch: bool,
 }
 
 impl KeyPlan {
@@ -252,6 +254,7 @@ impl Planner<'_> {
                         id,
                         replaces: None,
                         floor: None,
+                        is_ranked_by_fetch: false,
                     })
                 }
             };

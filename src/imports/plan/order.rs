@@ -129,6 +129,7 @@ impl Placement {
     /// Puts a copy from an origin above the deleted copies with the same time, whose orders a replica remembers.
     pub(crate) fn rank_by(&mut self, fetched: UnixMillis) {
         self.order.index = (self.order.index & !u64::from(u32::MAX)) + fetched.0;
+        self.is_ranked_by_fetch = true;
     }
 }
 

@@ -37,6 +37,7 @@ impl Transfer<'_> {
         let upload = Upload::open(self).await?;
         match self.copy_pieces(&upload, size, body).await {
             Err(error @ (ImportError::Changed | ImportError::SetAside(_))) => return upload.give_up(error).await,
+            Err(error) if self.placement.is_ranked_by_fetch => return upload.give_up(error).await,
             copied => copied?,
         }
         upload.finish(&upload.parts().await?).await

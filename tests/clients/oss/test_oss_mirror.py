@@ -14,6 +14,7 @@ import oss2
 import pytest
 from oss2.models import BucketReferer, BucketWebsite, Condition, Redirect, ReplicationRule, RoutingRule
 from PIL import Image
+from requests.exceptions import ChunkedEncodingError
 
 from conftest import new_bucket_name
 from harness.accounts import admin_cli
@@ -21,6 +22,7 @@ from harness.identity import Tenant, allow, deny
 from harness.lifecycle import set_rules, set_versioning, walk
 from harness.oss_clients import SIGNATURES, crc64, oss_bucket, oss_refused
 from harness.oss_sites import OssSite, SiteServer, WebOrigin, rule
+from harness.tiers import counter, wait_until_disks_are_empty
 from harness.waiting import wait_until
 from test_failover import prepare
 
@@ -122,6 +124,27 @@ def test_a_key_that_is_fetched_again_is_replicated_again(server, site, origin, a
         site.oss.delete_object("a", params={"versionId": "null"})
         if action == "ALL":
             wait_until(lambda: not keys(replica), "the delete is replicated")
+
+
+@pytest.mark.parametrize("set_by, headers", [("owner", OLD), ("operator", {})])
+def test_a_large_copy_that_cannot_resume_leaves_no_pieces(work_directory, origin, set_by, headers):
+    with closing(SiteServer(work_directory / new_bucket_name("sites"))) as server:
+        site = OssSite(server.start())
+        if set_by == "owner":
+            mirror(site.oss, origin.url)
+        else:
+            admin_cli(server).call("origin", "set", site.name, origin.url)
+        # The body breaks off after two pieces of 16 MiB.
+        origin.files["/a"] = (200, {**headers, "Content-Length": 65 << 20}, bytes(40 << 20))
+        with pytest.raises((oss2.exceptions.OssError, ChunkedEncodingError)):
+            read(site, "a")
+        wait_until(lambda: is_collected(server, 32 << 20), "the pieces are collected")
+        wait_until_disks_are_empty(server)
+
+
+def is_collected(server, size):
+    server.admin.command("collect")
+    return counter(server, "cairn_collect_run_bytes_total") >= size
 
 
 def test_a_mirror_rule_needs_the_right_to_put_every_key(server, origin):
