@@ -27,7 +27,8 @@ pub(crate) async fn keep_settings(
     let stored = &found.version().meta;
     let (mut copy, mut kept) = (copy.clone(), stored.clone());
     let names_acl = copy.settings.acl != RequestedAcl::Unspecified || exchange.facts.head().removes_acl();
-    kept.owner = ResolvedAcl::Nothing.object_owner(bucket.access(), &exchange.writer()).clone();
+    let writer = bucket.counted_writer(&exchange.writer()).clone();
+    kept.owner = ResolvedAcl::Nothing.object_owner(bucket.access(), &writer).clone();
     let acl = if names_acl { None } else { kept_acl(bucket.access(), &copy, found, &kept.owner)? };
     kept.acl = acl.as_ref().map(Acl::encode);
     let settings = &mut copy.settings;
@@ -54,7 +55,7 @@ pub(crate) async fn keep_settings(
     let mut protection = Protection::checked(exchange, bucket, settings, SentChecksum::NoBody).await?;
     if let Some(acl) = acl {
         protection.acl = ResolvedAcl::Grants(acl).if_caller_may_share(exchange)?;
-        protection.acl.check(bucket.access(), &exchange.writer()).map_err(explain)?;
+        protection.acl.check(bucket.access(), &writer).map_err(explain)?;
     }
     Ok(Box::new((copy, protection)))
 }

@@ -181,9 +181,7 @@ impl Protection {
     /// each attempt, because `bucket` may have changed.
     pub(crate) fn apply_to(&self, bucket: &AuthorisedBucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
         self.lock.check(bucket.configuration())?;
-        // A stranger who overwrites such an object must not take it away from the bucket's owner.
-        let writer = if bucket.writes_open_object() { &bucket.access().owner } else { &self.writer };
-        self.acl.apply_to(bucket.access(), writer, meta)?;
+        self.acl.apply_to(bucket.access(), bucket.counted_writer(&self.writer), meta)?;
         meta.lock = self.lock.requested();
         admit(bucket, meta)
     }

@@ -102,6 +102,19 @@ def test_the_owner_of_the_bucket_keeps_its_grant_when_a_partner_updates(store, o
     assert (oss.get_object("key").read(), oss.get_object_acl("key").acl) == (b"text", "private")
 
 
+@pytest.mark.parametrize("action", ["s3:*", "s3:PutObjectAcl"])
+def test_a_partner_who_updates_an_open_object_gets_a_grant_only_as_its_owner(store, oss, s3, bucket, action):
+    partner = Tenant(store).account
+    statement = allow(action, f"arn:aws:s3:::{bucket}/*", Principal={"AWS": partner.account_id})
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
+    oss.put_object("key", b"text", headers={ACL: "public-read-write"})
+    oss_bucket(store, bucket, partner).update_object_meta("key", {})
+    shown = s3.get_object_acl(Bucket=bucket, Key="key")
+    grantees = {grant["Grantee"].get("ID") for grant in shown["Grants"]}
+    assert (partner.canonical_id in grantees) == (shown["Owner"]["ID"] == partner.canonical_id)
+    assert oss.get_object_acl("key").acl == "public-read-write"
+
+
 def test_an_unknown_encryption_is_refused_in_a_put_and_in_an_update(oss):
     oss.put_object("key", b"text")
     with oss_refused(400, "InvalidEncryptionAlgorithmError"):

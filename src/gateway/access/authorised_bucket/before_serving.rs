@@ -17,7 +17,7 @@ use cairn_policy::{Action, BucketPolicy};
 use cairn_s3::lock::GovernanceBypass;
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::{ObjectKey, UploadId, VersionId, VersionOrder};
+use cairn_types::{CanonicalId, ObjectKey, UploadId, VersionId, VersionOrder};
 use futures::future::BoxFuture;
 
 use super::condition_values::ENCRYPTION_HEADER;
@@ -109,9 +109,12 @@ impl AuthorisedBucket<BeforeServing> {
         }
     }
 
-    /// Returns whether the last access check has found an object whose own ACL is OSS's `public-read-write`.
-    pub(crate) fn writes_open_object(&self) -> bool {
-        self.object_check.read.iter().any(|(_, state)| state.is_open_for_writing())
+    /// Returns the account that counts as the writer of `caller`'s new version. That is the bucket's owner if the last
+    /// access check has found an object whose own ACL is OSS's `public-read-write`. Otherwise a stranger who overwrites
+    /// such an object would take it away.
+    pub(crate) fn counted_writer<'a>(&'a self, caller: &'a CanonicalId) -> &'a CanonicalId {
+        let is_open = self.object_check.read.iter().any(|(_, state)| state.is_open_for_writing());
+        if is_open { &self.access().owner } else { caller }
     }
 
     /// Reads the latest version of an object whose attributes a new version will inherit. The shard refuses the next
