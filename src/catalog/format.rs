@@ -55,7 +55,8 @@ pub const RENEWALS_FORMAT: FormatNumber = FormatNumber(2);
 pub const METERING_FORMAT: FormatNumber = FormatNumber(2);
 
 /// From this format on, a shard verifies the objects on which a permission depends, and a completed upload and a
-/// renamed object get the bucket's default retention and default encryption.
+/// renamed object get the bucket's default retention and default encryption. A renamed private replica gets an
+/// ACL.
 pub const GUARDS_FORMAT: FormatNumber = FormatNumber(2);
 
 /// From this format on, a version can be a symlink or appendable.

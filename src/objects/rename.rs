@@ -1,5 +1,6 @@
 //! Renaming an object: the version moves to another key, and its bytes stay where they are.
 
+use bytes::Bytes;
 use cairn_catalog::command::{EncryptedBody, HttpConditions, RenameObject};
 use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{Encryption, ObjectLock};
@@ -27,6 +28,8 @@ pub struct RenameRequest {
     pub decided: Option<VersionOrder>,
     /// Replaces the lock of the version.
     pub lock: Option<ObjectLock>,
+    /// The encoded ACL for a version that has none.
+    pub acl: Option<Bytes>,
 }
 
 impl Objects {
@@ -75,6 +78,7 @@ impl Objects {
             decided: rename.decided,
             lock: rename.lock,
             encrypted,
+            acl: rename.acl,
             checked: bucket.checked.clone(),
             ..RenameObject::default()
         };

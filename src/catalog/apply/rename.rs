@@ -56,6 +56,9 @@ pub(super) fn rename_object<S: CatalogRead>(
     let has_defaults = command.lock.is_some() || command.encrypted.is_some();
     let has_guards = has_defaults && draft.has_reached(GUARDS_FORMAT)?;
     replace_lock(&mut version, command.lock.as_ref().filter(|_| has_guards));
+    if version.meta.acl.is_none() && command.acl.is_some() && draft.has_reached(GUARDS_FORMAT)? {
+        version.meta.acl.clone_from(&command.acl);
+    }
     let old_body = match command.encrypted.as_ref().filter(|_| has_guards) {
         Some(copy) => {
             version.body = place_body(draft, scope, &copy.body, order)?;

@@ -127,7 +127,7 @@ record! {
 
 record! {
     /// Moves the latest version of a key to another key of the same shard, where it becomes the latest version. Body
-    /// and metadata stay the same, apart from `lock` and `encrypted`.
+    /// and metadata stay the same, apart from `lock`, `encrypted` and `acl`.
     ///
     /// The rows of runs and parts stay under the old key, because every fragment on disk is stored with that key. A
     /// version that is replaced under the new key becomes garbage, as with a PUT. If versioning is or was on, the old
@@ -154,6 +154,8 @@ record! {
         31 => pub lock: Option<ObjectLock>,
         /// Replaces the version's body, because the bucket has a default encryption. Ignored before format 2.
         32 => pub encrypted: Option<Box<EncryptedBody>>,
+        /// The ACL for a version that has none. It keeps a private replica closed. Ignored before format 2.
+        33 => pub acl: Option<Bytes>,
     }
 }
 

@@ -8,10 +8,11 @@ use cairn_imports::through::IfMissing;
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::NewEncryption;
 use cairn_objects::{RenameRequest, Staged};
-use cairn_policy::Action;
+use cairn_policy::{Acl, Action};
 use cairn_s3::condition::{ReadConditions, RenamePreconditions};
 use cairn_s3::operation::{RenameObject, RenameObjectOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::record::Record;
 use cairn_types::s3::Precondition;
 use cairn_types::{ObjectKey, VersionId, VersionOrder};
 
@@ -19,7 +20,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, storage_headers};
 use crate::renames::{RenameKeys, RenameToken};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
-use crate::steps::acl::acl_headers;
+use crate::steps::acl::{acl_headers, acl_of_private_replica};
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption, stage_encrypted_copy};
 use crate::steps::preconditions::etag_condition;
 
@@ -60,6 +61,7 @@ impl Serve for RenameObject {
             owner: exchange.writer(),
             decided: None,
             lock: None,
+            acl: None,
         };
         let version = match self.client_token {
             Some(token) => rename_once(exchange, bucket, request, token).await?,
@@ -146,7 +148,8 @@ async fn try_rename(
     if copy.as_ref().is_none_or(|copy| copy.source != source.order) {
         *copy = Box::pin(encrypted_copy(exchange, bucket, request, source)).await?;
     }
-    let request = RenameRequest { decided: Some(source.order), lock, ..request.clone() };
+    let acl = acl_of_private_replica(source, &source.meta.owner).as_ref().map(Acl::encode);
+    let request = RenameRequest { decided: Some(source.order), lock, acl, ..request.clone() };
     let renamed = match copy {
         None => bucket.objects().rename(&view, request).await,
         Some(EncryptedCopy { staged, encryption, .. }) => {

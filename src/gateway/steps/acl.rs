@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::format::IAM_FORMAT;
-use cairn_catalog::rows::ObjectMeta;
+use cairn_catalog::rows::{ObjectMeta, VersionRow};
 use cairn_iam::minio::import::ignores_acls;
 use cairn_model::failover::require_format_of_copy;
 use cairn_policy::{Acl, AclError, AclTarget, BucketAccess, NewAcl};
@@ -16,7 +16,7 @@ use cairn_types::record::Record;
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, OssAcl, Permission};
 
 use super::format::require_format;
-use crate::access::AuthorisedBucket;
+use crate::access::{AuthorisedBucket, is_private_replica};
 use crate::request::{AccountIdentifier, Exchange, Owners, find_account};
 
 /// The ACL of a request, after the accounts in its grants were looked up and replaced with their canonical ids.
@@ -216,6 +216,12 @@ impl ResolvedAcl {
         }
         Ok(Some(acl))
     }
+}
+
+/// Returns the ACL for a version of `owner` that takes the place of `version`, if that is a private replica without an
+/// ACL. The new version is no replica, so only an ACL keeps it closed in a public bucket.
+pub(crate) fn acl_of_private_replica(version: &VersionRow, owner: &CanonicalId) -> Option<Acl> {
+    (version.meta.acl.is_none() && is_private_replica(version)).then(|| Acl::private(owner))
 }
 
 /// Returns an object's ACL as the headers of an upload: `x-amz-acl` if a canned ACL fits, otherwise `x-amz-grant-*`. A

@@ -11,7 +11,7 @@ use cairn_types::CanonicalId;
 use cairn_types::record::Record;
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, Permission, StorageClass};
 
-use super::acl::{ResolvedAcl, acl_error, acl_headers};
+use super::acl::{ResolvedAcl, acl_error, acl_headers, acl_of_private_replica};
 use super::new_object::{Protection, SentChecksum};
 use crate::access::{Admitted, AuthorisedBucket, Right, storage_headers};
 use crate::request::Exchange;
@@ -71,7 +71,10 @@ fn kept_acl(
     owner: &CanonicalId,
 ) -> Result<Option<Acl>, S3Error> {
     let stored = &found.version().meta;
-    let Some(encoded) = stored.acl.clone().filter(|_| bucket.ownership.has_acls()) else { return Ok(None) };
+    if !bucket.ownership.has_acls() {
+        return Ok(None);
+    }
+    let Some(encoded) = stored.acl.clone() else { return Ok(acl_of_private_replica(found.version(), owner)) };
     let Ok(acl) = Acl::decode(encoded) else { return Err(S3ErrorCode::AccessDenied.into()) };
     let is_older = copy.source.version_id.is_some() && !found.is_latest();
     if !is_older && stored.owner == *owner {

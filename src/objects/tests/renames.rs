@@ -24,7 +24,8 @@ async fn rename_if(
     (name, conditions): (&str, HttpConditions),
 ) -> Result<(), ObjectError> {
     let (key, source, owner) = (key(name), key(source), owner());
-    let request = RenameRequest { key, source, source_conditions, conditions, owner, decided: None, lock: None };
+    let request =
+        RenameRequest { key, source, source_conditions, conditions, owner, decided: None, lock: None, acl: None };
     cluster.objects.rename(&cluster.bucket, request).await.map(drop)
 }
 

@@ -9,6 +9,8 @@ from harness.errors import refused
 from harness.identity import allow, deny
 from harness.oss_access import acs, ram, status_of
 from harness.oss_clients import oss_bucket, oss_refused
+from harness.raw_http import send
+from harness.signing import plain
 from test_replication_admission import Pair
 
 OSS_GROUP = "urn:cairn:oss:groups/global/AllUsers"
@@ -201,6 +203,31 @@ def test_a_private_object_stays_private_in_a_public_destination(store, changes_o
         assert status_of(visitor.get_object, Bucket=pair.destination, Key=word) == status
     deleted = status_of(visitor.delete_object, Bucket=pair.destination, Key="public-read-write")
     assert deleted == (403 if changes_owner else 200)
+    pair.source_s3.delete_bucket_replication(Bucket=pair.source)
+
+
+@pytest.mark.parametrize("change", ["update", "rollback", "rename"])
+def test_a_private_replica_with_another_owner_stays_private_when_it_is_changed(store, change):
+    pair = Pair(store)
+    pair.allow("s3:ReplicateObject")
+    name, oss = pair.destination, oss_bucket(store, pair.destination, pair.receiver)
+    oss.put_bucket_acl("public-read")
+    pair.replicate(to={"Account": pair.receiver.account_id, "AccessControlTranslation": {"Owner": "Destination"}})
+    version = oss_bucket(store, pair.source, pair.sender).put_object("key", b"text", headers=acl("private")).versionid
+    pair.wait_for_replica("key")
+    key = "renamed" if change == "rename" else "key"
+    if change == "update":
+        oss.update_object_meta(key, {"Cache-Control": "no-cache"})
+    elif change == "rollback":
+        oss.put_object(key, b"newer")
+        oss.copy_object(name, key, key, params={"versionId": version})
+    else:
+        source = [("x-amz-rename-source", "key")]
+        request = plain("PUT", f"/{name}/{key}", store.host, query=[("renameObject", None)], headers=source)
+        signer = store.signer(access_key=pair.receiver.access_key, secret_key=pair.receiver.secret_key)
+        assert send(store.address, signer.sign(request)).status == 200
+    assert (oss.get_object(key).read(), oss.get_object_acl(key).acl) == (b"text", "private")
+    assert status_of(unsigned(store).get_object, Bucket=name, Key=key) == 403
     pair.source_s3.delete_bucket_replication(Bucket=pair.source)
 
 

@@ -82,7 +82,8 @@ fn append(words: &Words<'_>) -> CommandBody {
 /// Arguments: `from=` is the old key, `k=` the new key. `from-if=`, `from-unless=`, `from-since=` and `from-until=` are
 /// conditions on the old key. They stand for `If-Match`, `If-None-Match`, `If-Modified-Since` and
 /// `If-Unmodified-Since`. The same arguments with `to-` are conditions on the new key. `decided=` is the version for
-/// which access was checked. With `encrypted=`, a body as for `put` replaces the version's body.
+/// which access was checked. With `encrypted=`, a body as for `put` replaces the version's body. `acl=` is the
+/// ACL for a version without one.
 fn rename(words: &Words<'_>) -> CommandBody {
     let etag = |name: &str| {
         words.text(name).map(|tag| match tag {
@@ -107,6 +108,7 @@ fn rename(words: &Words<'_>) -> CommandBody {
         decided: words.order("decided"),
         checked: words.checked(),
         lock: words.new_lock(),
+        acl: words.has("acl").then(|| words.bytes("acl")),
         encrypted: words.encryption("encrypted").map(|encryption| {
             let body = words.body();
             Box::new(EncryptedBody { facts: words.facts(Some(&body)), encryption, body, ..EncryptedBody::default() })
