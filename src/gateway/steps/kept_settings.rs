@@ -93,8 +93,8 @@ fn kept_acl(
 }
 
 fn explain(error: S3Error) -> S3Error {
-    let message = "The update would keep an ACL, class or encryption that you may not set. Name another in the \
-                   request. Keeping an ACL that admits others needs PutObjectAcl.";
+    let message = "The update would keep an ACL, class or encryption that you may not set. Name another class or \
+                   encryption in the request. To keep or name an ACL, you may need PutObjectAcl.";
     if error.code == S3ErrorCode::AccessDenied { S3Error::with_message(error.code, message) } else { error }
 }
 
