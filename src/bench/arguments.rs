@@ -63,6 +63,9 @@ pub(crate) struct RunArguments {
     /// The endpoint, such as http://127.0.0.1:9000.
     #[arg(long, env = "CAIRN_BENCH_ENDPOINT", default_value = "http://127.0.0.1:9000")]
     pub(crate) endpoint: Endpoint,
+    /// PEM file of the authorities to trust for an endpoint with HTTPS. By default, those of the system.
+    #[arg(long)]
+    pub(crate) ca_file: Option<PathBuf>,
     /// The bucket. Created if it does not exist.
     #[arg(long, env = "CAIRN_BENCH_BUCKET", default_value = "benchmark")]
     pub(crate) bucket: String,
@@ -84,6 +87,12 @@ pub(crate) struct RunArguments {
     /// Number of objects to store in advance, for workloads that read, list or delete.
     #[arg(long, default_value_t = 10_000)]
     pub(crate) objects: u64,
+    /// First part of every key. By default, each run has its own.
+    #[arg(long, value_parser = prefix)]
+    pub(crate) prefix: Option<String>,
+    /// Store nothing in advance: an earlier run has put the objects under this prefix.
+    #[arg(long, requires = "prefix")]
+    pub(crate) stored: bool,
     /// Number of connections. Each has one request in flight.
     #[arg(long, default_value_t = 16)]
     pub(crate) connections: usize,
@@ -93,6 +102,9 @@ pub(crate) struct RunArguments {
     /// Seconds to run.
     #[arg(long, default_value = "15", value_parser = seconds)]
     pub(crate) seconds: Duration,
+    /// Stop after this many operations, even if time is left.
+    #[arg(long, conflicts_with = "rate", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) operations: Option<u64>,
     /// Start this many operations per second, however slow the server is (open loop). Latencies then count from the
     /// moment at which an operation was due.
     #[arg(long)]
@@ -147,6 +159,9 @@ pub(crate) struct FloorArguments {
     /// Seconds for each measurement.
     #[arg(long, default_value = "2", value_parser = seconds)]
     pub(crate) seconds: Duration,
+    /// Print the CPU seconds that hashes, the cipher, sockets and the disk cost, as JSON, instead of the rates.
+    #[arg(long)]
+    pub(crate) cpu: bool,
 }
 
 /// Start a server, take disks away and add one, and measure how it heals.
@@ -295,6 +310,12 @@ fn seconds(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| format!("give a number that is greater than 0 and at most {}", RUN_TIME_MAX.as_secs()))
 }
 
+/// Accepts only characters that need no URL encoding, because the client sends keys as they are.
+fn prefix(text: &str) -> Result<String, String> {
+    let is_plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+    is_plain.then(|| text.to_owned()).ok_or_else(|| "use only letters, digits and -".to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use clap::{Args, Command};
@@ -309,6 +330,21 @@ mod tests {
                 let parsed = BenchArguments::augment_args(Command::new("bench")).try_get_matches_from(line.split(' '));
                 assert_eq!(parsed.is_ok(), seconds == "0.5", "{line}");
             }
+        }
+    }
+
+    #[test]
+    fn run_refuses_options_that_cannot_work() {
+        for (options, is_valid) in [
+            ("--prefix a-1 --stored --operations 5", true),
+            ("--stored", false),
+            ("--prefix a?b", false),
+            ("--operations 0", false),
+            ("--operations 5 --rate 1", false),
+        ] {
+            let line = format!("bench run --access-key k {options}");
+            let parsed = BenchArguments::augment_args(Command::new("bench")).try_get_matches_from(line.split(' '));
+            assert_eq!(parsed.is_ok(), is_valid, "{line}");
         }
     }
 

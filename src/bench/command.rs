@@ -8,14 +8,14 @@ use cairn_s3::auth::SecretKey;
 
 use crate::arguments::{BenchArguments, BenchCommand, FloorArguments, RunArguments, TableArguments};
 use crate::drive::{drive, make_bucket, set_policy};
-use crate::floor::{FLOOR_TIME, measure_floor};
+use crate::floor::{FLOOR_TIME, measure_cpu_costs, measure_floor};
 use crate::keys::KeySet;
 use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
 use crate::payload::LoadPayload;
 use crate::server_process::ServerProcess;
 use crate::server_use::ServerProbe;
 use crate::table::{Plan, TableRow, canonical_rows, fail_on_errors, render};
-use crate::target::BenchTarget;
+use crate::target::{BenchTarget, Endpoint};
 
 /// Runs `cairn bench` and prints its report. Blocks the thread. If an operation fails, the function still prints the
 /// report, and then returns an error.
@@ -53,7 +53,7 @@ fn secret_key(arguments: &RunArguments) -> Result<String> {
 
 fn run_one(arguments: &RunArguments) -> Result<()> {
     let target = BenchTarget {
-        endpoint: arguments.endpoint.clone(),
+        endpoint: endpoint_of(arguments)?,
         bucket: arguments.bucket.clone(),
         region: arguments.region.clone(),
         access_key: arguments.access_key.clone(),
@@ -63,7 +63,9 @@ fn run_one(arguments: &RunArguments) -> Result<()> {
     let probe = ServerProbe { pid: arguments.pid, metrics: arguments.metrics_url.clone() };
     let load = load_of(arguments)?;
     make_bucket(&load, &target)?;
-    prepare(&load, arguments.objects, &target)?;
+    if !arguments.stored {
+        prepare(&load, arguments.objects, &target)?;
+    }
     let row = measured(&load, &target, &probe)?;
     if arguments.json {
         println!("{:#}", row.outcome.to_json());
@@ -73,19 +75,31 @@ fn run_one(arguments: &RunArguments) -> Result<()> {
     fail_on_errors(&[row])
 }
 
+fn endpoint_of(arguments: &RunArguments) -> Result<Endpoint> {
+    let endpoint = arguments.endpoint.clone();
+    match &arguments.ca_file {
+        None => Ok(endpoint),
+        Some(ca_file) if endpoint.has_tls() => Ok(endpoint.with_tls(ca_file.clone())),
+        Some(_) => bail!("--ca-file needs an endpoint that begins with https://"),
+    }
+}
+
 fn load_of(arguments: &RunArguments) -> Result<Load> {
     if arguments.rate.is_some_and(|rate| rate.is_nan() || rate <= 0.0) {
         bail!("--rate must be greater than 0");
     }
+    let prefix = arguments.prefix.clone().unwrap_or_else(|| format!("run-{}", std::process::id()));
+    let keys = if arguments.stored { KeySet::stored(&prefix, arguments.objects) } else { KeySet::new(&prefix) };
+    let time = arguments.seconds;
     Ok(Load {
         name: format!("{:?} {}", arguments.workload, arguments.size),
         workload: arguments.workload,
-        keys: Arc::new(KeySet::new(&format!("run-{}", std::process::id()))),
+        keys: Arc::new(keys),
         payload: LoadPayload::new(arguments.size, arguments.payload),
         connections: arguments.connections.max(1),
         threads: arguments.threads.max(1),
         pace: arguments.rate.map_or(Pace::Closed, |per_second| Pace::Open { per_second }),
-        stop: Stop::After(arguments.seconds),
+        stop: arguments.operations.map_or(Stop::After(time), |operations| Stop::Either { time, operations }),
         policy: PolicyChoice::None,
     })
 }
@@ -172,8 +186,12 @@ fn measure_rows(arguments: &TableArguments, server: &ServerProcess) -> Result<Ve
 /// Number of objects that are stored before a load with `Workload::Mixed`, so that it has something to read.
 const MIXED_OBJECTS: u64 = 50;
 
-/// Measures and prints the peak rates of this machine's CPU and disk (the "floor").
+/// Measures and prints the peak rates of this machine's CPU and disk (the "floor"), or its CPU costs.
 fn run_floor(arguments: &FloorArguments) -> Result<()> {
+    if arguments.cpu {
+        println!("{}", serde_json::to_string_pretty(&measure_cpu_costs(&arguments.dir, arguments.seconds)?)?);
+        return Ok(());
+    }
     let floor = measure_floor(&arguments.dir, arguments.seconds)?;
     print!("{}", floor.render());
     Ok(())

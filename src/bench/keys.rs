@@ -27,6 +27,11 @@ impl KeySet {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
+    /// Creates the set of the first `count` keys with the prefix `name`, which an earlier run has stored.
+    pub(crate) fn stored(name: &str, count: u64) -> Self {
+        Self { made: AtomicU64::new(count), ..Self::new(name) }
+    }
+
     /// Returns the common prefix of all keys.
     pub(crate) fn prefix(&self) -> String {
         format!("{}/", self.name)
@@ -90,6 +95,12 @@ mod tests {
         });
         assert_eq!((keys.take(3), keys.take(3), keys.take(3)), (Some(0..3), Some(3..5), None));
         assert_eq!(keys.left(), 0);
+    }
+
+    #[test]
+    fn new_keys_follow_the_stored_ones() {
+        let keys = KeySet::stored("a", 5);
+        assert_eq!((keys.made(), keys.make()), (5, 5));
     }
 
     #[test]

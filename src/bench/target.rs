@@ -9,6 +9,9 @@ use cairn_s3::auth::SecretKey;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+/// The authorities that an `https://` endpoint trusts by default.
+const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
+
 /// An endpoint, a bucket and the credentials for it.
 #[derive(Clone)]
 pub(crate) struct BenchTarget {
@@ -36,6 +39,10 @@ impl Endpoint {
         Self { ca_file: Some(ca_file), ..self }
     }
 
+    pub(crate) fn has_tls(&self) -> bool {
+        self.ca_file.is_some()
+    }
+
     pub(crate) async fn connect(&self) -> anyhow::Result<BoxStream> {
         let stream = TcpStream::connect(self.address()).await?;
         stream.set_nodelay(true)?;
@@ -51,7 +58,8 @@ impl Endpoint {
 
     /// Returns the value of the `Host` header. Like other clients, leaves out the default port.
     pub(crate) fn host_header(&self) -> String {
-        if self.port == 80 { self.host.clone() } else { self.address() }
+        let default_port = if self.has_tls() { 443 } else { 80 };
+        if self.port == default_port { self.host.clone() } else { self.address() }
     }
 }
 
@@ -59,8 +67,10 @@ impl FromStr for Endpoint {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
-        let Some(rest) = text.strip_prefix("http://") else {
-            bail!("{text:?} is not an http:// endpoint; only `cairn bench tls` uses TLS");
+        let (rest, default_port, ca_file) = match text.split_once("://") {
+            Some(("http", rest)) => (rest, 80, None),
+            Some(("https", rest)) => (rest, 443, Some(SYSTEM_CA_FILE.into())),
+            _ => bail!("{text:?} does not begin with http:// or https://"),
         };
         let authority = rest.trim_end_matches('/');
         if authority.is_empty() || authority.contains('/') {
@@ -70,9 +80,9 @@ impl FromStr for Endpoint {
             Some((host, port)) => {
                 (host, port.parse().with_context(|| format!("the port of {text:?} is not a number up to 65535"))?)
             }
-            None => (authority, 80),
+            None => (authority, default_port),
         };
-        Ok(Self { host: host.to_owned(), port, ca_file: None })
+        Ok(Self { host: host.to_owned(), port, ca_file })
     }
 }
 
@@ -95,8 +105,15 @@ mod tests {
     }
 
     #[test]
+    fn an_https_endpoint_has_tls_and_its_own_default_port() {
+        let endpoint: Endpoint = "https://a".parse().unwrap();
+        assert!(endpoint.has_tls());
+        assert_eq!((endpoint.address().as_str(), endpoint.host_header().as_str()), ("a:443", "a"));
+    }
+
+    #[test]
     fn invalid_endpoints_are_refused() {
-        for text in ["https://a", "a:9000", "http://", "http://a/b", "http://a:x"] {
+        for text in ["ftp://a", "a:9000", "http://", "http://a/b", "http://a:x"] {
             assert!(text.parse::<Endpoint>().is_err(), "{text}");
         }
     }

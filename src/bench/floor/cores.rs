@@ -4,6 +4,7 @@ use std::hint::black_box;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use cairn_md5::{LANES, Md5Lane, update_all};
 use cairn_types::Geometry;
 use md5::{Digest, Md5};
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -22,6 +23,16 @@ pub(super) fn md5(time: Duration) -> f64 {
     let data = Random::new(1).bytes(BUFFER_BYTES);
     rate(time, data.len(), || {
         black_box(Md5::digest(black_box(&data)));
+    })
+}
+
+/// Measures the total MD5 throughput in GB/s of several bodies that are hashed side by side.
+pub(super) fn md5_lanes(time: Duration) -> f64 {
+    let data = Random::new(1).bytes(BUFFER_BYTES);
+    let mut lanes: [Md5Lane; LANES] = std::array::from_fn(|_| Md5Lane::new());
+    rate(time, data.len(), || {
+        let mut work: Vec<_> = lanes.iter_mut().zip(data.chunks(BUFFER_BYTES / LANES)).collect();
+        update_all(black_box(&mut work));
     })
 }
 

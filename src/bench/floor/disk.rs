@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use rustix::fs::OFlags;
 
+use super::cpu::per_step;
 use crate::random::Random;
 
 const PAGE: usize = 4 << 10;
@@ -21,6 +22,13 @@ const SYNCED_FILE: u64 = 4 << 20;
 pub(super) struct Disk {
     directory: PathBuf,
     direct: bool,
+}
+
+/// CPU seconds of the thread that calls the disk.
+pub(super) struct DiskCosts {
+    pub(super) write_per_byte: f64,
+    pub(super) read_per_byte: f64,
+    pub(super) synced_write: f64,
 }
 
 impl Disk {
@@ -65,6 +73,22 @@ impl Disk {
             spawned.into_iter().map(|writer| writer.join().map_err(|_| anyhow!("a writer panicked"))?).sum()
         })?;
         Ok(counts as f64 / start.elapsed().as_secs_f64())
+    }
+
+    /// Measures the CPU time of large writes, of large reads, and of a write of 4 KiB with its sync.
+    pub(super) fn cpu_costs(&self, time: Duration) -> Result<DiskCosts> {
+        let file = self.written_file("sequential", SEQUENTIAL_FILE)?;
+        let (mut large, page) = (AlignedBuffer::new(SEQUENTIAL_WRITE), AlignedBuffer::new(PAGE));
+        let offset = |step: u64| step * SEQUENTIAL_WRITE as u64 % SEQUENTIAL_FILE;
+        let write = per_step(time, |step| file.write_all_at(large.bytes(), offset(step)))?;
+        file.sync_data()?;
+        let read = per_step(time, |step| file.read_exact_at(large.bytes_mut(), offset(step)))?;
+        let synced_write = per_step(time, |step| {
+            file.write_all_at(page.bytes(), step * PAGE as u64 % SYNCED_FILE)?;
+            file.sync_data()
+        })?;
+        let bytes = SEQUENTIAL_WRITE as f64;
+        Ok(DiskCosts { write_per_byte: write / bytes, read_per_byte: read / bytes, synced_write })
     }
 
     fn written_file(&self, name: &str, size: u64) -> Result<File> {
@@ -115,5 +139,9 @@ impl AlignedBuffer {
 
     fn bytes(&self) -> &[u8] {
         &self.bytes[self.start..self.start + self.len]
+    }
+
+    fn bytes_mut(&mut self) -> &mut [u8] {
+        &mut self.bytes[self.start..self.start + self.len]
     }
 }

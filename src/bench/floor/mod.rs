@@ -2,7 +2,9 @@
 //! The benchmarks print these rates, so that each result can be compared with the hardware's limits.
 
 mod cores;
+mod cpu;
 mod disk;
+mod sockets;
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,6 +13,7 @@ use anyhow::Result;
 use serde::Serialize;
 
 pub(crate) use cores::aes_gcm;
+pub(crate) use cpu::measure_cpu_costs;
 
 /// Duration of the measurement of each peak rate.
 pub(crate) const FLOOR_TIME: Duration = Duration::from_secs(2);
