@@ -2,7 +2,7 @@
 """Installs the tools that some parts of the tests need, apart from Python packages: `install.py PART...`.
 
 harness/parts.py describes the parts. Without arguments, the script installs the tools of all parts but `hadoop`.
-`check` and `bench` name the tools of `make check` and `make bench`.
+`check` and `bench` name the tools of `make check` and `make bench`, and `peers` those of `make bench ONLY=peers`.
 Skips everything that is installed already.
 If the script cannot become root, it prints the `apt-get` command that root must run, and fails.
 For `sdks`, it also builds the drivers: small programs through which the tests call the SDKs for Go and Java.
@@ -65,6 +65,7 @@ CONTAINER_RUNTIME = {
 COMMANDS_OF_PARTS = {
     "check": NODE,
     "bench": {**BROWSER, "rclone": "rclone"},
+    "peers": {"ip": "iproute2", "curl": "curl", "openssl": "openssl"},
     "core": {**CLIENTS, **SMALL_BROKERS, **LDAP, **BROWSER},
     "cluster": CLIENTS,
     "regions": CLIENTS,
@@ -72,6 +73,7 @@ COMMANDS_OF_PARTS = {
         **CLIENTS,
         **NODE,
         "/usr/sbin/nginx": "nginx",
+        "ip": "iproute2",
         f"/usr/lib/{platform.machine()}-linux-gnu/libnss_wrapper.so": "libnss-wrapper",
     },
     "oss": {**CLIENTS, **BROWSER, **NODE, "go": "golang-go", "sftp": "openssh-client", "fusermount3": "fuse3"},
@@ -144,7 +146,9 @@ def main(parts):
         failed += install_python_packages("requirements-pyspark.txt", PYSPARK_DIRECTORY)
     failed += install_vault() if {"core", "faults"} & set(parts) else []
     failed += install_kubernetes() if "kubernetes" in parts else []
-    for failure in failed:
+    # The comparison goes on without a missing peer.
+    missing_peers = install_minio() + install_seaweedfs() if "peers" in parts else []
+    for failure in failed + missing_peers:
         print(f"install: {failure}", file=sys.stderr)
     return 1 if failed else 0
 

@@ -34,7 +34,8 @@ CONSOLE = CHECKOUT / "tests" / "clients" / "console"
 MIGRATION = CHECKOUT / "tests" / "clients" / "migration"
 OSS = CHECKOUT / "tests" / "clients" / "oss"
 HADOOP = CHECKOUT / "tests" / "clients" / "hadoop"
-FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, OSS, HADOOP, CHAOS)
+PEERS = CHECKOUT / "tests" / "clients" / "peers"
+FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, OSS, HADOOP, PEERS, CHAOS)
 
 # Short scenarios that give `core` a proof of the features whose other tests are in other parts.
 CORE_SCENARIOS = {
@@ -129,6 +130,7 @@ COSTLY_CLIENTS = {
 }
 COSTLY_FIXTURES = {"mc"}
 NEED_MC = {"test_minio_tools.py::test_mc_admin_info_is_only_for_administrators", "test_minio_comparison.py"}
+NEED_MINIO_AND_SEAWEEDFS = {"test_peers_run.py"}
 
 TABLES = (
     CORE_SCENARIOS,
@@ -137,6 +139,7 @@ TABLES = (
     NEED_PROMETHEUS,
     ABOUT_BROKERS,
     NEED_MC,
+    NEED_MINIO_AND_SEAWEEDFS,
     ABOUT_REGIONS,
     CONTAINER_FIXTURES,
     COSTLY_CLIENTS,
@@ -149,7 +152,7 @@ def part_of(test: pytest.Function) -> Part:
     names, marks = names_of(test), {mark.name for mark in test.iter_markers()}
     if test.path.is_relative_to(CONSOLE):
         return Part.CORE if names & CORE_SCENARIOS else Part.CONSOLE
-    if test.path.is_relative_to(MIGRATION):
+    if test.path.is_relative_to(MIGRATION) or names & NEED_MINIO_AND_SEAWEEDFS:
         return Part.CORE if names & CORE_SCENARIOS else Part.MIGRATION
     if test.path.is_relative_to(OSS) or is_bad_oss_request(test):
         return Part.CORE if names & CORE_SCENARIOS else Part.OSS
