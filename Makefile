@@ -13,7 +13,7 @@
 #   make kubernetes          the tests of the chart in a real Kubernetes, also the slow ones
 #   make kubernetes-shell [NODES=3]   a shell in that Kubernetes, for practice
 #   make chaos [SCENARIO=x] [SEED=n] [FORM=full]   faults on real processes; the full form takes much longer
-#   make bench   the canonical workloads, one table out
+#   make bench [ONLY=part] [PROFILE=quick]   the benchmarks, or some; ONLY=peers compares with MinIO and SeaweedFS
 #   make image [ARCH=amd64] [PROFILE=quick]   the container images, as OCI archives
 #   make package a .tar.gz and a .deb of the release binary
 
@@ -24,7 +24,7 @@ XTASK := sh xtask/bootstrap
 help:
 	@sed -n 's/^#   //p' Makefile
 
-run check fix screenshots bench package hadoop kubernetes:
+run check fix screenshots package hadoop kubernetes:
 	@$(XTASK) $@
 
 sim sim-meta:
@@ -35,6 +35,9 @@ kubernetes-shell:
 
 test test-all s3 chaos:
 	@$(XTASK) $@ $(if $(ONLY),--only '$(ONLY)') $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(SEED),--seed $(SEED)) $(if $(FORM),--form $(FORM))
+
+bench:
+	@$(XTASK) bench $(if $(ONLY),--parts '$(ONLY)') $(if $(PROFILE),--profile $(PROFILE))
 
 image:
 	@$(XTASK) image $(if $(ARCH),--arch $(ARCH)) $(if $(PROFILE),--profile $(PROFILE))

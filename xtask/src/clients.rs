@@ -27,13 +27,15 @@ pub(crate) fn run_kubernetes_shell(places: &Places, binary: &Path, arguments: &[
         .args(arguments))
 }
 
-/// Runs the `bench.py` in a folder of `tests/clients`. The servers keep their data below `directory`.
-pub(crate) fn measure(places: &Places, binary: &Path, folder: &str, directory: &Path) -> Result<()> {
+/// Installs the tools of the `bench.py` in a folder of `tests/clients`, and returns the command that runs it. The
+/// servers keep their data below `directory`.
+pub(crate) fn benchmark(places: &Places, binary: &Path, folder: &str, directory: &Path) -> Result<Command> {
     packages::ensure_python()?;
-    install(places, "bench")?;
+    install(places, if folder == "peers" { "peers" } else { "bench" })?;
     let mut bench = python(places, binary)?;
     bench.current_dir(places.checkout.join("tests/clients")).env("CAIRN_TEST_DIR", directory);
-    run(bench.args(["-m", &format!("{folder}.bench")]))
+    bench.args(["-m", &format!("{folder}.bench")]);
+    Ok(bench)
 }
 
 /// Returns the command that runs pytest against a binary.

@@ -49,7 +49,7 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   kubernetes                       run the tests of the chart, also the slow ones
   kubernetes-shell [NODES]         start a Kubernetes on this machine, and open a shell in it
   chaos [--scenario X] [--seed N]  run the fault tests, on real processes; `--form full` runs their long form
-  bench [ARGS]                     run the standard benchmarks; ARGS go to `cairn bench table`
+  bench [--parts PART,…] [ARGS]    run the benchmarks, or some; takes --profile; ARGS go to one part, or `table`
   image [--arch A] [--profile P]   build the container images
   package [--binary FILE]          build a .tar.gz and a .deb of the release binary
   pack ARCH BINARY FOLDER          make the images from a binary that exists already
