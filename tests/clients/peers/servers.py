@@ -40,7 +40,7 @@ WEED_SETTINGS = {
 }
 
 
-@dataclass(frozen=True)
+@dataclass
 class Store:
     """A running server or cluster."""
 
@@ -49,6 +49,7 @@ class Store:
     ca_file: Path | None = None
     # The slow end of the start. It is separate, so that the other servers can start meanwhile.
     finish_start: Callable[[], None] = lambda: None
+    idle_share: float = 0  # of a core; measured before the first load
 
     def cpu_seconds(self) -> float:
         """Returns the user and system time of all processes so far, with their ended threads."""

@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -21,8 +22,8 @@ from .table import CAIRN, Run
 # These two bound the disk space. With the warm-up, a server takes at most 3 GiB of payload before it is removed.
 RUN_BYTES_MAX = 512 * MIB
 ROUNDS_OF_ONE_START = 5
-# A server is quiet when it has used less than this share of a core for one interval.
-QUIET_SHARE, QUIET_INTERVAL_SECONDS = 0.15, 0.2
+# A server is quiet when it has used less than this share of a core, beyond its idle share, for one interval.
+QUIET_SHARE, QUIET_INTERVAL_SECONDS = 0.1, 0.2
 SETTLE_SECONDS_MAX = 5
 STORE_SECONDS_MAX = 240
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -72,6 +73,7 @@ class Turns:
     def _warm_up(self, store: Store, folder: Path) -> None:
         """Stores the objects that the row reads, and runs the row's load without counting it."""
         store.finish_start()
+        store.idle_share = statistics.median(share_of_core(store) for _ in range(3))
         if self.row.objects:
             stored = self._load(store, "put", STORE_SECONDS_MAX, "--prefix", "read", "--operations", self.row.objects)
             assert stored["operations"] == self.row.objects, f"only {stored['operations']} objects were stored in time"
@@ -84,7 +86,7 @@ class Turns:
             flags = ["--prefix", name, "--operations", RUN_BYTES_MAX // self.row.size]
         before = store.cpu_seconds()
         report = self._load(store, self.row.workload, seconds, *flags)
-        cpu_seconds = settle(store) - before
+        cpu_seconds = store.cpu_seconds() - before + settle(store)
         assert report["operations"], "no operation was started: raise --seconds"
         # Otherwise the kernel would write this server's dirty pages during the next server's turn.
         run(["sync", "--file-system", folder])
@@ -106,14 +108,19 @@ def rotated(names: list[str], number: int) -> list[str]:
     return names[first:] + names[:first]
 
 
+def share_of_core(store: Store) -> float:
+    """Waits for one interval, and returns the share of a core that the server has used in it."""
+    began, before = time.monotonic(), store.cpu_seconds()
+    time.sleep(QUIET_INTERVAL_SECONDS)
+    return (store.cpu_seconds() - before) / (time.monotonic() - began)
+
+
 def settle(store: Store) -> float:
-    """Waits until a server has finished the work that its load has left behind. Returns its CPU time so far."""
-    end, used = time.monotonic() + SETTLE_SECONDS_MAX, store.cpu_seconds()
-    while True:
-        time.sleep(QUIET_INTERVAL_SECONDS)
-        before, used = used, store.cpu_seconds()
-        if used - before < QUIET_SHARE * QUIET_INTERVAL_SECONDS or time.monotonic() > end:
-            return used
+    """Waits until a server has finished the work that a load has left behind. Returns the CPU seconds of that work."""
+    began, before = time.monotonic(), store.cpu_seconds()
+    while share_of_core(store) > store.idle_share + QUIET_SHARE and time.monotonic() - began < SETTLE_SECONDS_MAX:
+        pass
+    return max(0, store.cpu_seconds() - before - store.idle_share * (time.monotonic() - began))
 
 
 @contextmanager
