@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use cairn_runtime::{Instant, OnExit, Tasks, trace};
+use cairn_runtime::Instant;
 use cairn_types::ErrorKind;
 
 use crate::message::{Failure, Message};
@@ -44,7 +44,7 @@ impl Router {
     }
 
     /// Passes a call on to the service that `path` names, for instance `metadata/submit`.
-    async fn handle(
+    pub(crate) async fn handle(
         &self,
         caller: &Caller,
         path: &str,
@@ -58,29 +58,5 @@ impl Router {
         // instead.
         answer.check_size().map_err(|refused| Failure::plain(ErrorKind::Bug, refused.text))?;
         Ok(answer)
-    }
-
-    /// Runs [`Router::handle`] in a task of its own. The task keeps `held`, such as a memory permit, alive until the
-    /// answer is ready.
-    ///
-    /// # Cancel safety
-    /// The server drops this future when the caller's connection closes. The task goes on, so that no handler is
-    /// stopped halfway.
-    pub(crate) async fn handle_owned(
-        &self,
-        tasks: &Tasks,
-        caller: Caller,
-        path: String,
-        message: Message,
-        deadline: Instant,
-        held: impl Send + 'static,
-    ) -> Result<Message, Failure> {
-        let router = self.clone();
-        let call = trace::inherit(async move {
-            let _held = held;
-            router.handle(&caller, &path, message, deadline).await
-        });
-        let call = tasks.spawn("rpc call", OnExit::Ignore, call);
-        call.await.unwrap_or_else(|stopped| Err(Failure::plain(ErrorKind::Unknown, stopped.to_string())))
     }
 }

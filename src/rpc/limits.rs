@@ -14,6 +14,28 @@ pub const PAYLOAD_BYTES_MAX: usize = 65 << 20;
 /// payload.
 pub const CONTROL_BYTES_MAX: usize = 2 * HEAD_BYTES_MAX;
 
+/// Longest start line and headers of a call over HTTP/1.1. Cairn sends about 200 bytes.
+pub(crate) const HEADER_BYTES_MAX: usize = 4 << 10;
+
+/// Maximum number of headers of a call over HTTP/1.1. Cairn sends five.
+pub(crate) const HEADERS_MAX: usize = 16;
+
+/// Longest call on a shared gRPC stream. A longer call gets a stream of its own, so that it delays no heartbeat.
+pub(crate) const SHARED_CALL_BYTES_MAX: usize = 128 << 10;
+
+/// Maximum number of calls that wait to be sent on a shared gRPC stream. Further calls get streams of their own.
+pub(crate) const SHARED_CALLS_UNSENT_MAX: usize = 128;
+
+/// Maximum number of calls that wait for their answer on a shared gRPC stream. Further calls get streams of their own.
+pub(crate) const SHARED_CALLS_MAX: usize = 1_024;
+
+/// A server stops reading a shared gRPC stream while this many of its calls are unanswered. The number exceeds
+/// [`SHARED_CALLS_MAX`], because the server also counts calls that the caller has given up.
+pub(crate) const SHARED_CALLS_SERVED_MAX: usize = 4 * SHARED_CALLS_MAX;
+
+/// Shortest time between two attempts to open a shared gRPC stream. A peer of an older release refuses each of them.
+pub(crate) const SHARED_STREAM_RETRY: Duration = Duration::from_secs(2);
+
 /// Longest timeout that a caller may request. Longer timeouts are clamped to this value.
 pub const CALL_WAIT_MAX: Duration = Duration::from_secs(3_600);
 
@@ -96,8 +118,8 @@ pub(crate) const CONTROL_HANDSHAKE_WAIT_MAX: Duration = PING_AFTER.saturating_ad
 /// shards, and the library's limit of 20 would then fail the other calls too.
 pub(crate) const ABANDONED_CALLS_MAX: usize = 4_096;
 
-/// Longest time that a peer may take to send a request's body.
-pub const RECEIVE_WAIT_MAX: Duration = Duration::from_secs(60);
+/// Longest time that a peer may take to send a request's body, or to read an answer.
+pub const TRANSFER_WAIT_MAX: Duration = Duration::from_secs(60);
 
 const _: () = assert!((HEAD_BYTES_MAX + PAYLOAD_BYTES_MAX) as u64 <= RECEIVING_BYTES_MAX);
 const _: () = assert!(RECEIVE_BUFFER_BYTES.is_power_of_two() && RECEIVE_BUFFER_BYTES >= ALIGNED_PAYLOAD_BYTES_MIN);

@@ -77,6 +77,18 @@ pub trait Transport: Send + Sync + 'static {
         self.call(peer, method, message, deadline).await
     }
 
+    /// Like [`Transport::call`], for a method that is called for each request of a client. A transport may send such
+    /// calls together, so one may have to wait for the bytes of another.
+    async fn call_frequent(
+        &self,
+        peer: &Peer,
+        method: Method,
+        message: Message,
+        deadline: Instant,
+    ) -> Result<Message, CallError> {
+        self.call(peer, method, message, deadline).await
+    }
+
     /// Returns the certificate that `peer` showed on its latest connection, if the transport remembers it.
     fn certificate_of(&self, _peer: &Peer) -> Option<CertificateFacts> {
         None

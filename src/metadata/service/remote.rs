@@ -40,10 +40,22 @@ impl RemoteMetadata {
     }
 
     async fn call<A: Record>(&self, method: Method, head: Bytes, deadline: Instant) -> Result<A, ServiceError> {
-        let answer = self.transport.call(&self.peer, method, Message::of(head), deadline).await?;
-        // The call happened, but its answer cannot be read: the outcome is unknown.
-        A::decode(answer.head).map_err(|_| ServiceError::Unknown)
+        decode(self.transport.call(&self.peer, method, Message::of(head), deadline).await?)
     }
+
+    async fn call_frequent<A: Record>(
+        &self,
+        method: Method,
+        head: Bytes,
+        deadline: Instant,
+    ) -> Result<A, ServiceError> {
+        decode(self.transport.call_frequent(&self.peer, method, Message::of(head), deadline).await?)
+    }
+}
+
+fn decode<A: Record>(answer: Message) -> Result<A, ServiceError> {
+    // The call happened, but its answer cannot be read: the outcome is unknown.
+    A::decode(answer.head).map_err(|_| ServiceError::Unknown)
 }
 
 /// Encodes a call with a shard and one more field. The field is written from a reference, so that a shared command need
@@ -61,12 +73,12 @@ fn shard_call(shard: ShardId, write: impl FnOnce(&mut Writer)) -> Bytes {
 impl MetadataService for RemoteMetadata {
     async fn submit(&self, shard: ShardId, command: Arc<Command>, deadline: Instant) -> Result<Reply, ServiceError> {
         let head = shard_call(shard, |out| command.write(2, out));
-        self.call("metadata/submit", head, deadline).await
+        self.call_frequent("metadata/submit", head, deadline).await
     }
 
     async fn query(&self, shard: ShardId, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError> {
         let head = shard_call(shard, |out| query.write(2, out));
-        self.call("metadata/query", head, deadline).await
+        self.call_frequent("metadata/query", head, deadline).await
     }
 
     async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError> {
@@ -107,7 +119,7 @@ impl MetadataService for RemoteMetadata {
     }
 
     async fn append(&self, call: AppendCall, deadline: Instant) -> Result<AppendAnswer, ServiceError> {
-        self.call("metadata/append", call.encode(), deadline).await
+        self.call_frequent("metadata/append", call.encode(), deadline).await
     }
 
     async fn vote(&self, call: VoteCall, deadline: Instant) -> Result<VoteAnswer, ServiceError> {

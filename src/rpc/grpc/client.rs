@@ -18,8 +18,10 @@ use tonic::{Code, Status};
 use super::proto;
 use super::proto::call_response::Outcome;
 use super::proto::peer_client::PeerClient;
+use super::shared_stream::SharedStream;
 use crate::limits::{
     CONNECT_WAIT_MAX, CONTROL_BYTES_MAX, CONTROL_HANDSHAKE_WAIT_MAX, CONTROL_PEERS_MAX, PING_AFTER, PING_WAIT_MAX,
+    SHARED_STREAM_RETRY,
 };
 use crate::message::{Failure, Message, Method};
 use crate::security::{Peer, Security, refused_server};
@@ -50,6 +52,15 @@ struct Client {
     calls: PeerClient<Channel>,
     /// The certificate that the server showed in the last handshake.
     certificate: Arc<Mutex<Option<CertificateFacts>>>,
+    /// The stream for frequent calls, and the time at which it was opened.
+    shared: Option<(SharedStream, Instant)>,
+}
+
+/// The gRPC stream on which a call should travel.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Lane {
+    Own,
+    Shared,
 }
 
 impl GrpcTransport {
@@ -58,14 +69,14 @@ impl GrpcTransport {
         Self { context, security, clients: Mutex::default() }
     }
 
-    fn peer(&self, peer: &Peer) -> PeerClient<Channel> {
+    fn with_client<T>(&self, peer: &Peer, work: impl FnOnce(&mut Client) -> T) -> T {
         let mut clients = self.clients.lock();
         let security_version = self.security.version();
         if clients.security_version != security_version || clients.by_peer.len() > CONTROL_PEERS_MAX {
             // Each old connection closes when its last call has ended.
             *clients = Clients { security_version, by_peer: BTreeMap::new() };
         }
-        clients.by_peer.entry(peer.clone()).or_insert_with(|| self.client(peer)).calls.clone()
+        work(clients.by_peer.entry(peer.clone()).or_insert_with(|| self.client(peer)))
     }
 
     fn client(&self, peer: &Peer) -> Client {
@@ -92,12 +103,74 @@ impl GrpcTransport {
             .initial_connection_window_size(16 << 20);
         let calls = PeerClient::new(endpoint.connect_with_connector_lazy(tower::service_fn(connect)))
             .max_decoding_message_size(CONTROL_BYTES_MAX);
-        Client { calls, certificate }
+        Client { calls, certificate, shared: None }
     }
 
-    async fn exchange(&self, peer: &Peer, request: proto::CallRequest) -> Result<Message, CallError> {
-        let response = self.peer(peer).call(request).await.map_err(|status| transport_error(peer, &status))?;
-        match response.into_inner().outcome {
+    async fn call_on(
+        &self,
+        lane: Lane,
+        peer: &Peer,
+        method: Method,
+        message: Message,
+        deadline: Instant,
+    ) -> Result<Message, CallError> {
+        check_size(&message)?;
+        let remaining = deadline.saturating_duration_since(self.context.clock.now());
+        let head = message.head.clone();
+        let mut span = Span::outgoing_call(method).with_text("cairn.peer", peer);
+        let request = proto::CallRequest {
+            method: method.to_owned(),
+            remaining_ms: remaining.as_millis() as u64,
+            head,
+            payload: message.into_payload(),
+            traceparent: span.id().map(|id| id.to_string()).unwrap_or_default(),
+        };
+        let outcome = self.context.clock.until(deadline, self.exchange(lane, peer, request)).await;
+        if !matches!(outcome, Ok(Ok(_))) {
+            span.mark_failed();
+        }
+        let outcome = outcome.map_err(|_| CallError::Deadline { peer: peer.address.clone() })?;
+        if let Err(CallError::Failed(failure)) = &outcome {
+            self.security.log_distrust(peer, failure);
+        }
+        outcome
+    }
+
+    /// Makes a call on a stream of its own. If the call was meant for the shared stream, opens that stream afterwards:
+    /// the peer is then known to be reachable, so the attempt delays no other call.
+    async fn call_alone(
+        &self,
+        lane: Lane,
+        peer: &Peer,
+        request: proto::CallRequest,
+    ) -> Result<proto::CallResponse, CallError> {
+        let mut calls = self.with_client(peer, |client| client.calls.clone());
+        let response = calls.call(request).await.map_err(|status| transport_error(peer, &status))?;
+        if lane == Lane::Shared {
+            let now = self.context.clock.now();
+            let is_over =
+                |(stream, opened): &(SharedStream, Instant)| stream.is_closed() && now >= *opened + SHARED_STREAM_RETRY;
+            self.with_client(peer, |client| {
+                if client.shared.as_ref().is_none_or(is_over) {
+                    client.shared = Some((SharedStream::open(&self.context, client.calls.clone()), now));
+                }
+            });
+        }
+        Ok(response.into_inner())
+    }
+
+    async fn exchange(&self, lane: Lane, peer: &Peer, request: proto::CallRequest) -> Result<Message, CallError> {
+        let sent = match lane {
+            Lane::Own => None,
+            Lane::Shared => self.with_client(peer, |client| client.shared.as_ref()?.0.send(&request)),
+        };
+        let lost = || CallError::Lost { peer: peer.address.clone(), reason: "the connection has ended".to_owned() };
+        let response = match sent {
+            Some(sent) => sent.response().await.ok_or_else(lost)?,
+            // Boxed, because the future is large and seldom needed.
+            None => Box::pin(self.call_alone(lane, peer, request)).await?,
+        };
+        match response.outcome {
             Some(Outcome::Success(success)) => {
                 Ok(Message { head: success.head, payload: Some(success.payload).into_iter().collect() })
             }
@@ -160,25 +233,16 @@ impl Transport for GrpcTransport {
         message: Message,
         deadline: Instant,
     ) -> Result<Message, CallError> {
-        check_size(&message)?;
-        let remaining = deadline.saturating_duration_since(self.context.clock.now());
-        let head = message.head.clone();
-        let mut span = Span::outgoing_call(method).with_text("cairn.peer", peer);
-        let request = proto::CallRequest {
-            method: method.to_owned(),
-            remaining_ms: remaining.as_millis() as u64,
-            head,
-            payload: message.into_payload(),
-            traceparent: span.id().map(|id| id.to_string()).unwrap_or_default(),
-        };
-        let outcome = self.context.clock.until(deadline, self.exchange(peer, request)).await;
-        if !matches!(outcome, Ok(Ok(_))) {
-            span.mark_failed();
-        }
-        let outcome = outcome.map_err(|_| CallError::Deadline { peer: peer.address.clone() })?;
-        if let Err(CallError::Failed(failure)) = &outcome {
-            self.security.log_distrust(peer, failure);
-        }
-        outcome
+        self.call_on(Lane::Own, peer, method, message, deadline).await
+    }
+
+    async fn call_frequent(
+        &self,
+        peer: &Peer,
+        method: Method,
+        message: Message,
+        deadline: Instant,
+    ) -> Result<Message, CallError> {
+        self.call_on(Lane::Shared, peer, method, message, deadline).await
     }
 }

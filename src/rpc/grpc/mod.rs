@@ -3,6 +3,8 @@
 
 mod client;
 mod server;
+mod service;
+mod shared_stream;
 #[cfg(test)]
 mod tests;
 

@@ -6,10 +6,8 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context as PollContext, Poll, ready};
-use std::time::Duration;
 
 use cairn_runtime::net::{BoxStream, Listener};
-use cairn_runtime::trace::Span;
 use cairn_runtime::{Clock, Context, boxed};
 use futures::{Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -17,25 +15,20 @@ use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
-use tonic::{Request, Response, Status};
 
-use super::proto;
-use super::proto::call_response::Outcome;
-use super::proto::peer_server::{Peer, PeerServer};
+use super::proto::peer_server::PeerServer;
+use super::service::Service;
 use crate::handler::Router;
 use crate::limits::{
-    ABANDONED_CALLS_MAX, ACCEPT_PAUSE, CALL_WAIT_MAX, CONTROL_BYTES_MAX, HANDSHAKES_MAX, SMALL_CALL_BYTES_MAX,
-    TRUST_CHECK_BYTES,
+    ABANDONED_CALLS_MAX, ACCEPT_PAUSE, CONTROL_BYTES_MAX, HANDSHAKES_MAX, SMALL_CALL_BYTES_MAX, TRUST_CHECK_BYTES,
 };
-use crate::message::Message;
 use crate::security::{Caller, Security};
 
 /// Answers calls on `listener` until shutdown is requested. Calls in progress are allowed to finish.
 #[boxed]
 pub async fn serve_grpc(context: Context, listener: Arc<dyn Listener>, router: Router) {
     let incoming = connections(context.clock.clone(), listener, router.security.clone());
-    let service =
-        PeerServer::new(Service { context: context.clone(), router }).max_decoding_message_size(CONTROL_BYTES_MAX);
+    let service = PeerServer::new(Service::new(context.clone(), router)).max_decoding_message_size(CONTROL_BYTES_MAX);
     let shutdown = {
         let tasks = context.tasks.clone();
         async move { tasks.shutdown_requested().await }
@@ -80,41 +73,6 @@ impl tower::Service<http::Request<Body>> for SizeGuard {
             return self.0.clone().max_decoding_message_size(SMALL_CALL_BYTES_MAX as usize).call(request);
         }
         self.0.call(request)
-    }
-}
-
-struct Service {
-    context: Context,
-    router: Router,
-}
-
-#[tonic::async_trait]
-impl Peer for Service {
-    async fn call(&self, request: Request<proto::CallRequest>) -> Result<Response<proto::CallResponse>, Status> {
-        let caller = request.extensions().get::<Caller>().expect("every connection has a caller").clone();
-        let request = request.into_inner();
-        let deadline = self.context.clock.now() + Duration::from_millis(request.remaining_ms).min(CALL_WAIT_MAX);
-        let payload = Some(request.payload).into_iter().filter(|payload| !payload.is_empty()).collect();
-        let message = Message { head: request.head, payload };
-        let handled = match caller.admit(&request.method) {
-            Ok(()) => {
-                let span = Span::incoming_call(&request.method, || Some(request.traceparent.as_str()));
-                let tasks = &self.context.tasks;
-                span.run(self.router.handle_owned(tasks, caller, request.method, message, deadline, ())).await
-            }
-            Err(refusal) => Err(refusal),
-        };
-        let outcome = match handled {
-            Ok(answer) => {
-                Outcome::Success(proto::Success { head: answer.head.clone(), payload: answer.into_payload() })
-            }
-            Err(failure) => Outcome::Failure(proto::Failure {
-                kind: u32::from(failure.kind.to_wire()),
-                detail: failure.detail,
-                text: failure.text,
-            }),
-        };
-        Ok(Response::new(proto::CallResponse { outcome: Some(outcome) }))
     }
 }
 

@@ -1,15 +1,14 @@
 //! Client side of HTTP/1.1.
 
+use std::io;
+
 use async_trait::async_trait;
 use cairn_runtime::buffers::BufferPool;
-use cairn_runtime::trace::{self, Span, TRACEPARENT};
+use cairn_runtime::trace::Span;
 use cairn_runtime::{Context, Instant};
 use cairn_types::ErrorKind;
-use http::header::{CONTENT_LENGTH, HOST};
-use http::{Request, Response};
-use hyper::body::Incoming;
 
-use super::codec::{HEAD_LENGTH, KIND, PATH_PREFIX, Pieces, REMAINING_MS, number, receive};
+use super::codec::{Afterwards, AnswerHeaders, RequestHeaders};
 use super::pool::{Connection, Pool};
 use crate::limits::RECEIVE_POOL_BYTES;
 use crate::message::{Failure, Message, Method};
@@ -49,61 +48,43 @@ impl HttpTransport {
         message: Message,
         deadline: Instant,
     ) -> Result<Message, CallError> {
-        let mut request = self.request(peer, method, message, deadline);
         loop {
-            let mut refused = match connection.sender.try_send_request(request).await {
-                Ok(response) => return self.answer(peer, connection, response).await,
-                Err(refused) => refused,
-            };
-            let reason = refused.error().to_string();
-            // hyper hands a request back only if not one byte of it was sent.
-            let Some(unsent) = refused.take_message() else {
-                return Err(CallError::Lost { peer: peer.address.clone(), reason });
-            };
+            let remaining = deadline.saturating_duration_since(self.context.clock.now());
+            let headers = RequestHeaders::encode(peer, method, &message, remaining);
+            let Err(unsent) = connection.wire.send(&headers, &message).await else { break };
+            // A peer that refuses a long call answers at once, and closes the connection.
+            if let Ok((AnswerHeaders { failure: Some(kind), .. }, answer)) = self.receive(&mut connection).await {
+                return Err(self.failure(peer, kind, answer));
+            }
+            // The call had no effect, because a peer acts only on a complete request.
             if !connection.reused {
-                return Err(CallError::Unreachable { peer: peer.address.clone(), reason });
+                return Err(CallError::Unreachable { peer: peer.address.clone(), reason: unsent.to_string() });
             }
             connection = self.pool.replace(connection, deadline).await?;
-            request = unsent;
+        }
+        drop(message);
+        let lost = |error: io::Error| CallError::Lost { peer: peer.address.clone(), reason: error.to_string() };
+        let (headers, answer) = self.receive(&mut connection).await.map_err(lost)?;
+        if headers.afterwards == Afterwards::KeepOpen {
+            self.pool.give_back(connection);
+        }
+        match headers.failure {
+            None => Ok(answer),
+            Some(kind) => Err(self.failure(peer, kind, answer)),
         }
     }
 
-    fn request(&self, peer: &Peer, method: Method, message: Message, deadline: Instant) -> Request<Pieces> {
-        let remaining = deadline.saturating_duration_since(self.context.clock.now()).as_millis() as u64;
-        let mut request = Request::post(format!("{PATH_PREFIX}{method}"));
-        if let Some(span) = trace::current() {
-            request = request.header(TRACEPARENT, span.to_string());
-        }
-        request
-            .header(HOST, peer.to_string())
-            .header(HEAD_LENGTH, message.head.len())
-            // hyper omits this header for an empty body, but the server needs it.
-            .header(CONTENT_LENGTH, message.head.len() + message.payload_bytes())
-            .header(REMAINING_MS, remaining)
-            .body(Pieces::new(message))
-            .expect("method names and numbers are valid in a request head")
+    async fn receive(&self, connection: &mut Connection) -> io::Result<(AnswerHeaders, Message)> {
+        let headers: AnswerHeaders = connection.wire.headers().await?;
+        let answer = connection.wire.body(headers.lengths, &self.buffers).await?;
+        Ok((headers, answer))
     }
 
-    async fn answer(
-        &self,
-        peer: &Peer,
-        connection: Connection,
-        response: Response<Incoming>,
-    ) -> Result<Message, CallError> {
-        let (head, body) = response.into_parts();
-        let received = receive(&head.headers, body, &self.buffers).await;
-        let message =
-            received.map_err(|error| CallError::Lost { peer: peer.address.clone(), reason: error.to_string() })?;
-        self.pool.give_back(connection);
-        if head.status.is_success() {
-            return Ok(message);
-        }
-        let kind = number(&head.headers, KIND).map_or(ErrorKind::Unknown, ErrorKind::from_wire);
-        let detail = message.head.clone();
-        let text = String::from_utf8_lossy(&message.into_payload()).into_owned();
-        let failure = Failure { kind, detail, text };
+    fn failure(&self, peer: &Peer, kind: ErrorKind, answer: Message) -> CallError {
+        let detail = answer.head.clone();
+        let failure = Failure { kind, detail, text: String::from_utf8_lossy(&answer.into_payload()).into_owned() };
         self.security.log_distrust(peer, &failure);
-        Err(CallError::Failed(failure))
+        CallError::Failed(failure)
     }
 }
 

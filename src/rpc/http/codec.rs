@@ -1,4 +1,4 @@
-//! Encoding of a message as an HTTP/1.1 body.
+//! The start line and the headers of a call over HTTP/1.1.
 //!
 //! The body is the message's head (the encoded arguments or result) followed by its payload (bulk data, such as a
 //! fragment). It always has a `content-length`. Headers:
@@ -8,237 +8,163 @@
 //! - `x-cairn-kind`, in failures (status 500): error kind. The head then holds `Failure::detail`, and the payload holds
 //!   `Failure::text`.
 
-use std::pin::Pin;
+use std::io;
 use std::str::FromStr;
-use std::task::{Context, Poll};
+use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use cairn_runtime::buffers::{AlignedBuffer, BufferPool};
-use cairn_runtime::joiner::Joiner;
-use http::HeaderMap;
-use http_body::{Body, Frame, SizeHint};
-use http_body_util::BodyExt;
+use cairn_runtime::trace::{self, TRACEPARENT};
+use cairn_types::ErrorKind;
+use httparse::{EMPTY_HEADER, Header, Status};
 
-use crate::limits::{ALIGNED_PAYLOAD_BYTES_MIN, HEAD_BYTES_MAX, PAYLOAD_BYTES_MAX, RECEIVE_BUFFER_BYTES};
-use crate::message::Message;
+use crate::limits::{HEAD_BYTES_MAX, HEADERS_MAX, PAYLOAD_BYTES_MAX};
+use crate::message::{Message, Method};
+use crate::security::Peer;
 
-pub(super) const HEAD_LENGTH: &str = "x-cairn-head";
-pub(super) const REMAINING_MS: &str = "x-cairn-remaining-ms";
-pub(super) const KIND: &str = "x-cairn-kind";
-pub(super) const PATH_PREFIX: &str = "/cairn/v1/";
+const HEAD_LENGTH: &str = "x-cairn-head";
+const REMAINING_MS: &str = "x-cairn-remaining-ms";
+const KIND: &str = "x-cairn-kind";
+const PATH_PREFIX: &str = "/cairn/v1/";
 
-/// A message as an HTTP body. The pieces are sent one after the other, without a copy.
-pub(super) struct Pieces {
-    pieces: std::vec::IntoIter<Bytes>,
-    left: u64,
+/// Headers that can be parsed from the first bytes of a request or an answer.
+pub(super) trait Headers: Sized {
+    /// Returns the headers and the number of their bytes, or `None` if `bytes` ends before they do.
+    fn parse(bytes: &[u8]) -> io::Result<Option<(Self, usize)>>;
 }
 
-impl Pieces {
-    pub(super) fn new(message: Message) -> Self {
-        let Message { head, mut payload } = message;
-        payload.insert(0, head);
-        payload.retain(|piece| !piece.is_empty());
-        let left = payload.iter().map(|piece| piece.len() as u64).sum();
-        Self { pieces: payload.into_iter(), left }
-    }
+/// The lengths of the two parts of a body. Both are within their limits.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Lengths {
+    pub(super) head: usize,
+    pub(super) payload: usize,
 }
 
-impl Body for Pieces {
-    type Data = Bytes;
-    type Error = std::convert::Infallible;
-
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        let next = self.pieces.next();
-        if let Some(piece) = &next {
-            self.left -= piece.len() as u64;
-        }
-        Poll::Ready(next.map(|piece| Ok(Frame::data(piece))))
+impl Lengths {
+    /// Returns `None` if the lengths are missing, ambiguous or too large.
+    fn of(headers: &[Header<'_>]) -> Option<Self> {
+        let total: usize = number(headers, "content-length")?;
+        let head: usize = number(headers, HEAD_LENGTH)?;
+        let is_chunked = headers.iter().any(|header| header.name.eq_ignore_ascii_case("transfer-encoding"));
+        let fits = head <= HEAD_BYTES_MAX && total <= HEAD_BYTES_MAX + PAYLOAD_BYTES_MAX;
+        Some(Self { head, payload: total.checked_sub(head)? }).filter(|_| fits && !is_chunked)
     }
 
-    fn is_end_stream(&self) -> bool {
-        self.left == 0
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.left)
+    pub(super) fn total(self) -> u64 {
+        (self.head + self.payload) as u64
     }
 }
 
-/// Why an HTTP body could not be decoded as a message.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum BodyError {
-    #[error("the body is not a valid message, or is too large")]
-    Malformed,
-    #[error("the body ended early: {0}")]
-    Truncated(String),
+pub(super) struct RequestHeaders {
+    /// For instance `storage/put`. `None` if the URL has another prefix.
+    pub(super) method: Option<String>,
+    pub(super) lengths: Option<Lengths>,
+    pub(super) remaining: Duration,
+    pub(super) traceparent: Option<String>,
 }
 
-/// Returns a header's value as a number.
-pub(super) fn number<N: FromStr>(headers: &HeaderMap, name: &str) -> Option<N> {
-    headers.get(name)?.to_str().ok()?.parse().ok()
+impl RequestHeaders {
+    /// Returns the text that precedes `message` in a request.
+    pub(super) fn encode(peer: &Peer, method: Method, message: &Message, remaining: Duration) -> String {
+        let (head, remaining) = (message.head.len(), remaining.as_millis());
+        let total = head + message.payload_bytes();
+        let span = trace::current().map(|span| format!("{TRACEPARENT}: {span}\r\n")).unwrap_or_default();
+        format!(
+            "POST {PATH_PREFIX}{method} HTTP/1.1\r\nhost: {peer}\r\n{HEAD_LENGTH}: {head}\r\n\
+             content-length: {total}\r\n{REMAINING_MS}: {remaining}\r\n{span}\r\n"
+        )
+    }
 }
 
-/// Returns the announced length of the body; fails if it is missing or too large.
-pub(super) fn declared_bytes(headers: &HeaderMap) -> Result<u64, BodyError> {
-    let total: u64 = number(headers, "content-length").ok_or(BodyError::Malformed)?;
-    if total > (HEAD_BYTES_MAX + PAYLOAD_BYTES_MAX) as u64 {
-        return Err(BodyError::Malformed);
+impl Headers for RequestHeaders {
+    fn parse(bytes: &[u8]) -> io::Result<Option<(Self, usize)>> {
+        let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+        let mut request = httparse::Request::new(&mut headers);
+        let Status::Complete(len) = request.parse(bytes).map_err(io::Error::other)? else { return Ok(None) };
+        let parsed = Self {
+            method: request.path.and_then(|path| path.strip_prefix(PATH_PREFIX)).map(str::to_owned),
+            lengths: Lengths::of(request.headers),
+            remaining: Duration::from_millis(number(request.headers, REMAINING_MS).unwrap_or(0)),
+            traceparent: text(request.headers, TRACEPARENT).map(str::to_owned),
+        };
+        Ok(Some((parsed, len)))
     }
-    Ok(total)
 }
 
-/// Reads a whole body as a message. A long payload is received into aligned buffers from `pool`, so that a disk can
-/// write it without another copy.
-pub(super) async fn receive<B>(headers: &HeaderMap, mut body: B, pool: &BufferPool) -> Result<Message, BodyError>
-where
-    B: Body<Data = Bytes> + Unpin,
-    B::Error: std::fmt::Display,
-{
-    let total = declared_bytes(headers)?;
-    let head_bytes: u64 = number(headers, HEAD_LENGTH).ok_or(BodyError::Malformed)?;
-    if head_bytes > total || head_bytes > HEAD_BYTES_MAX as u64 {
-        return Err(BodyError::Malformed);
-    }
-    let mut parts = Parts::new(head_bytes as usize, (total - head_bytes) as usize, pool);
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| BodyError::Truncated(error.to_string()))?;
-        if let Ok(piece) = frame.into_data() {
-            parts.push(piece)?;
-        }
-    }
-    parts.finish()
+/// What becomes of a connection after an answer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Afterwards {
+    KeepOpen,
+    Close,
 }
 
-/// A message that is being received.
-struct Parts<'a> {
-    pool: &'a BufferPool,
-    head: BytesMut,
-    head_missing: usize,
-    /// The full buffers of a long payload.
-    payload: Vec<Bytes>,
-    payload_missing: usize,
-    /// Collects a short payload. `None` for a long payload, which is copied into buffers of the pool.
-    short_payload: Option<Joiner>,
-    /// The buffer that is being filled, and the number of bytes in it.
-    filling: Option<(AlignedBuffer, usize)>,
+pub(super) struct AnswerHeaders {
+    /// The kind of the error, if the call has failed.
+    pub(super) failure: Option<ErrorKind>,
+    pub(super) lengths: Lengths,
+    pub(super) afterwards: Afterwards,
 }
 
-impl<'a> Parts<'a> {
-    fn new(head_bytes: usize, payload_bytes: usize, pool: &'a BufferPool) -> Self {
-        Self {
-            pool,
-            head: BytesMut::new(),
-            head_missing: head_bytes,
-            payload: Vec::new(),
-            payload_missing: payload_bytes,
-            short_payload: (payload_bytes < ALIGNED_PAYLOAD_BYTES_MIN).then(|| Joiner::new(payload_bytes)),
-            filling: None,
-        }
+impl AnswerHeaders {
+    /// Returns the text that precedes `message` in an answer.
+    pub(super) fn encode(failure: Option<ErrorKind>, message: &Message, afterwards: Afterwards) -> String {
+        let status = if failure.is_some() { "500 Internal Server Error" } else { "200 OK" };
+        // The client ignores the error kind of a successful answer.
+        let kind = failure.unwrap_or(ErrorKind::Unknown).to_wire();
+        let (head, total) = (message.head.len(), message.head.len() + message.payload_bytes());
+        let close = if afterwards == Afterwards::Close { "connection: close\r\n" } else { "" };
+        format!(
+            "HTTP/1.1 {status}\r\n{HEAD_LENGTH}: {head}\r\ncontent-length: {total}\r\n{KIND}: {kind}\r\n{close}\r\n"
+        )
     }
+}
 
-    /// Takes the next bytes of the body.
-    fn push(&mut self, mut piece: Bytes) -> Result<(), BodyError> {
-        let of_head = piece.split_to(self.head_missing.min(piece.len()));
-        self.head_missing -= of_head.len();
-        self.head.extend_from_slice(&of_head);
-        self.payload_missing = self.payload_missing.checked_sub(piece.len()).ok_or(BodyError::Malformed)?;
-        match &mut self.short_payload {
-            Some(payload) => payload.push(piece),
-            None => self.copy(&piece),
-        }
-        Ok(())
+impl Headers for AnswerHeaders {
+    fn parse(bytes: &[u8]) -> io::Result<Option<(Self, usize)>> {
+        let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+        let mut answer = httparse::Response::new(&mut headers);
+        let Status::Complete(len) = answer.parse(bytes).map_err(io::Error::other)? else { return Ok(None) };
+        let lengths = Lengths::of(answer.headers).ok_or_else(|| io::Error::other(MALFORMED))?;
+        let kind = || number(answer.headers, KIND).map_or(ErrorKind::Unknown, ErrorKind::from_wire);
+        let closes = text(answer.headers, "connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
+        let afterwards = if closes { Afterwards::Close } else { Afterwards::KeepOpen };
+        Ok(Some((Self { failure: (answer.code != Some(200)).then(kind), lengths, afterwards }, len)))
     }
+}
 
-    /// Copies the next bytes of a long payload into buffers from the pool. A buffer moves to `self.payload` when it is
-    /// full or holds the payload's last byte.
-    fn copy(&mut self, mut bytes: &[u8]) {
-        while !bytes.is_empty() {
-            // `push` has already subtracted `bytes` from `payload_missing`.
-            let missing = self.payload_missing + bytes.len();
-            let (mut buffer, filled) =
-                self.filling.take().unwrap_or_else(|| (self.pool.take(missing.min(RECEIVE_BUFFER_BYTES)), 0));
-            let (now, later) = bytes.split_at(bytes.len().min(RECEIVE_BUFFER_BYTES - filled));
-            let end = filled + now.len();
-            buffer.as_mut()[filled..end].copy_from_slice(now);
-            bytes = later;
-            if end == RECEIVE_BUFFER_BYTES || missing == now.len() {
-                self.payload.push(buffer.freeze(end));
-            } else {
-                self.filling = Some((buffer, end));
-            }
-        }
-    }
+/// The text of the error for headers without valid [`Lengths`].
+pub(super) const MALFORMED: &str = "the body is not a valid message, or is too large";
 
-    fn finish(mut self) -> Result<Message, BodyError> {
-        self.payload.extend(self.short_payload.map(Joiner::finish).filter(|payload| !payload.is_empty()));
-        match self.head_missing + self.payload_missing {
-            0 => Ok(Message { head: self.head.freeze(), payload: self.payload }),
-            missing => Err(BodyError::Truncated(format!("{missing} bytes are missing"))),
-        }
-    }
+/// Returns the value of a header that occurs exactly once.
+fn text<'a>(headers: &[Header<'a>], name: &str) -> Option<&'a str> {
+    let mut named = headers.iter().filter(|header| header.name.eq_ignore_ascii_case(name));
+    let only = named.next().filter(|_| named.next().is_none())?;
+    str::from_utf8(only.value).ok()
+}
+
+fn number<N: FromStr>(headers: &[Header<'_>], name: &str) -> Option<N> {
+    text(headers, name)?.parse().ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-    use cairn_runtime::buffers::BufferPool;
-    use cairn_runtime::disk::SECTOR_BYTES;
+    use super::{Headers, Lengths, RequestHeaders};
 
-    use super::{ALIGNED_PAYLOAD_BYTES_MIN, BodyError, Parts, RECEIVE_BUFFER_BYTES};
-
-    fn bytes(len: usize) -> Bytes {
-        (0..len).map(|place| (place * 7 % 251) as u8).collect()
+    fn lengths(headers: &str) -> Option<Lengths> {
+        let request = format!("POST /cairn/v1/a/b HTTP/1.1\r\n{headers}\r\n\r\n");
+        RequestHeaders::parse(request.as_bytes()).unwrap().unwrap().0.lengths
     }
 
     #[test]
-    fn head_and_payload_are_decoded_no_matter_where_the_body_is_split() {
-        let (whole, pool) = (b"headpayload", BufferPool::new(0));
-        for cut in 0..=whole.len() {
-            let mut parts = Parts::new(4, 7, &pool);
-            parts.push(Bytes::from_static(&whole[..cut])).unwrap();
-            parts.push(Bytes::from_static(&whole[cut..])).unwrap();
-            let message = parts.finish().unwrap();
-            assert_eq!(message.head.as_ref(), b"head");
-            assert_eq!(message.into_payload().as_ref(), b"payload");
-        }
-    }
-
-    #[test]
-    fn a_short_payload_that_arrives_byte_by_byte_keeps_no_read_buffer_alive() {
-        let (body, pool) = (bytes(100), BufferPool::new(0));
-        let mut parts = Parts::new(4, 96, &pool);
-        (0..100).for_each(|place| parts.push(body.slice(place..=place)).unwrap());
-        assert!(body.is_unique());
-        assert_eq!(parts.finish().unwrap().payload, [body.slice(4..)]);
-    }
-
-    #[test]
-    fn a_long_payload_is_received_into_aligned_buffers() {
-        let pool = BufferPool::new(RECEIVE_BUFFER_BYTES);
-        for len in [ALIGNED_PAYLOAD_BYTES_MIN, RECEIVE_BUFFER_BYTES, 3 * RECEIVE_BUFFER_BYTES, 2_500_001] {
-            for step in [9_999, 65_536, 2 * RECEIVE_BUFFER_BYTES + 1] {
-                let (body, mut parts) = (bytes(300 + len), Parts::new(300, len, &pool));
-                for start in (0..body.len()).step_by(step) {
-                    parts.push(body.slice(start..body.len().min(start + step))).unwrap();
-                }
-                let message = parts.finish().unwrap();
-                assert!(message.head == body[..300] && message.payload.concat() == body[300..]);
-                assert_eq!(message.payload.len(), len.div_ceil(RECEIVE_BUFFER_BYTES), "no more pieces than needed");
-                for piece in &message.payload {
-                    assert!((piece.as_ptr() as u64).is_multiple_of(SECTOR_BYTES), "a piece begins on a sector");
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn a_body_that_differs_from_its_announced_length_is_refused() {
-        let pool = BufferPool::new(0);
-        for announced in [10, 100_000] {
-            let mut short = Parts::new(4, announced, &pool);
-            short.push(bytes(announced + 3)).unwrap();
-            assert!(matches!(short.finish(), Err(BodyError::Truncated(_))));
-            assert!(matches!(Parts::new(4, announced, &pool).push(bytes(announced + 5)), Err(BodyError::Malformed)));
+    fn the_length_of_a_body_must_be_unambiguous() {
+        assert_eq!(lengths("Content-Length: 7\r\nX-Cairn-Head: 3"), Some(Lengths { head: 3, payload: 4 }));
+        for headers in [
+            "x-cairn-head: 0",
+            "content-length: 7",
+            "content-length: -7\r\nx-cairn-head: 0",
+            "content-length: 7\r\nx-cairn-head: 8",
+            "content-length: 7\r\ncontent-length: 8\r\nx-cairn-head: 0",
+            "content-length: 7\r\nx-cairn-head: 0\r\ntransfer-encoding: chunked",
+        ] {
+            assert_eq!(lengths(headers), None, "{headers}");
         }
     }
 }

@@ -7,6 +7,7 @@ mod pool;
 mod server;
 #[cfg(test)]
 mod tests;
+mod wire;
 
 pub use client::HttpTransport;
 pub use server::{serve_http, serve_within};

@@ -8,14 +8,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cairn_runtime::{Context, Instant, OnExit, gauges};
+use cairn_runtime::{Context, Instant, gauges};
 use cairn_types::{ErrorKind, Role};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::codec::Pieces;
+use super::wire::Wire;
 use crate::limits::{CONNECT_WAIT_MAX, CONNECTIONS_FOR_CONTROL_MAX, CONNECTIONS_PER_DISK_MAX, IDLE_CLOSE};
 use crate::message::Failure;
 use crate::security::{Peer, Security, refused_server};
@@ -42,14 +40,14 @@ struct ClassPool {
 }
 
 struct Idle {
-    sender: SendRequest<Pieces>,
+    wire: Wire,
     since: Instant,
     security_version: u64,
 }
 
 /// A connection for one call. It is closed when dropped without [`Pool::give_back`].
 pub(super) struct Connection {
-    pub(super) sender: SendRequest<Pieces>,
+    pub(super) wire: Wire,
     /// Whether the connection was used for earlier calls. If so, the peer may have closed it in the meantime.
     pub(super) reused: bool,
     /// The value of [`Security::version`] when the connection was opened. When that version changes, the connection is
@@ -75,26 +73,23 @@ impl Pool {
         let permit = self.context.clock.until(deadline, Arc::clone(&class_pool.permits).acquire_owned()).await;
         let permit = permit.map_err(|_| all_in_use(peer))?.expect("the semaphore of a pool is never closed");
         let security_version = self.security.version();
-        while let Some(mut sender) = class_pool.take_idle(self.context.clock.now(), security_version) {
-            // Wait until hyper has finished the last call. This fails if the peer has closed the connection.
-            if matches!(self.context.clock.until(deadline, sender.ready()).await, Ok(Ok(()))) {
-                return Ok(Connection { sender, reused: true, security_version, class_pool, _permit: permit });
-            }
+        if let Some(wire) = class_pool.take_idle(self.context.clock.now(), security_version) {
+            return Ok(Connection { wire, reused: true, security_version, class_pool, _permit: permit });
         }
-        let sender = self.connect(peer, deadline).await?;
-        Ok(Connection { sender, reused: false, security_version, class_pool, _permit: permit })
+        let wire = self.connect(peer, deadline).await?;
+        Ok(Connection { wire, reused: false, security_version, class_pool, _permit: permit })
     }
 
     /// Opens a new connection to replace one that the peer has closed.
     pub(super) async fn replace(&self, gone: Connection, deadline: Instant) -> Result<Connection, CallError> {
-        let sender = self.connect(&gone.class_pool.peer, deadline).await?;
-        Ok(Connection { sender, reused: false, ..gone })
+        let wire = self.connect(&gone.class_pool.peer, deadline).await?;
+        Ok(Connection { wire, reused: false, ..gone })
     }
 
     /// Keeps the connection of a finished call for the next one.
     pub(super) fn give_back(&self, connection: Connection) {
         let (since, security_version) = (self.context.clock.now(), connection.security_version);
-        let idle = Idle { sender: connection.sender, since, security_version };
+        let idle = Idle { wire: connection.wire, since, security_version };
         connection.class_pool.idle.lock().push(idle);
     }
 
@@ -117,29 +112,20 @@ impl Pool {
     /// The handshake needs the peer's process, which may only be busy. So a slow handshake is treated like a slow
     /// answer on an open connection. Otherwise all busy peers would seem dead at once after a change of certificates,
     /// because such a change replaces every connection.
-    async fn connect(&self, peer: &Peer, deadline: Instant) -> Result<SendRequest<Pieces>, CallError> {
+    async fn connect(&self, peer: &Peer, deadline: Instant) -> Result<Wire, CallError> {
         let Context { clock, net, .. } = &self.context;
         let socket = clock.until(deadline.min(clock.now() + CONNECT_WAIT_MAX), net.connect(&peer.address)).await;
         let socket = socket.map_err(|elapsed| not_reached(peer, elapsed.to_string()))?;
         let socket = socket.map_err(|error| not_reached(peer, error.to_string()))?;
-        let stream = match clock.until(deadline, self.security.connect(socket, peer, Role::Storage)).await {
-            Ok(Ok((stream, _))) => stream,
+        match clock.until(deadline, self.security.connect(socket, peer, Role::Storage)).await {
+            Ok(Ok((stream, _))) => Ok(Wire::new(stream)),
             Ok(Err(error)) => {
                 let failure = refused_server(&error).ok_or_else(|| not_reached(peer, error.to_string()))?;
                 self.security.log_distrust(peer, &failure);
-                return Err(CallError::Failed(failure));
+                Err(CallError::Failed(failure))
             }
-            Err(_) => return Err(CallError::Deadline { peer: peer.address.clone() }),
-        };
-        let (sender, connection) =
-            handshake(TokioIo::new(stream)).await.map_err(|error| not_reached(peer, error.to_string()))?;
-        let peer = peer.clone();
-        self.context.tasks.spawn("rpc connection", OnExit::Ignore, async move {
-            if let Err(error) = connection.await {
-                tracing::debug!(%peer, %error, "connection ended");
-            }
-        });
-        Ok(sender)
+            Err(_) => Err(CallError::Deadline { peer: peer.address.clone() }),
+        }
     }
 }
 
@@ -157,13 +143,13 @@ impl ClassPool {
         Self { peer: peer.clone(), permits, idle: Mutex::new(Vec::new()) }
     }
 
-    fn take_idle(&self, now: Instant, security_version: u64) -> Option<SendRequest<Pieces>> {
+    fn take_idle(&self, now: Instant, security_version: u64) -> Option<Wire> {
         self.close_idle(now);
         let mut idle = self.idle.lock();
         idle.retain(|connection| connection.security_version == security_version);
         // Take the most recently used connection. Under light load, the other connections then stay idle long enough to
         // be closed.
-        idle.pop().map(|connection| connection.sender)
+        std::iter::from_fn(|| idle.pop()).find_map(|Idle { mut wire, .. }| wire.is_quiet().then_some(wire))
     }
 
     /// Closes connections that were idle for [`IDLE_CLOSE`].

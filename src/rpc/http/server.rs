@@ -1,30 +1,25 @@
 //! Answers the calls of other Cairn processes over HTTP/1.1.
 
-use std::convert::Infallible;
+use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::net::{BoxStream, Listener};
-use cairn_runtime::permits::ByteBudget;
+use cairn_runtime::permits::{ByteBudget, BytePermit};
 use cairn_runtime::select::{Either, select};
-use cairn_runtime::trace::{Span, TRACEPARENT};
-use cairn_runtime::{Context, OnExit, boxed};
+use cairn_runtime::trace::Span;
+use cairn_runtime::{Context, Instant, OnExit, boxed};
 use cairn_types::ErrorKind;
-use http::header::CONTENT_LENGTH;
-use http::{Request, Response, StatusCode};
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
 
-use super::codec::{HEAD_LENGTH, KIND, PATH_PREFIX, Pieces, REMAINING_MS, declared_bytes, number, receive};
+use super::codec::{Afterwards, AnswerHeaders, Lengths, MALFORMED, RequestHeaders};
+use super::wire::Wire;
 use crate::handler::Router;
 use crate::limits::{
-    ACCEPT_PAUSE, ALIGNED_PAYLOAD_BYTES_MIN, CALL_WAIT_MAX, RECEIVE_POOL_BYTES, RECEIVE_WAIT_MAX, RECEIVING_BYTES_MAX,
-    SMALL_CALL_BYTES_MAX,
+    ACCEPT_PAUSE, ALIGNED_PAYLOAD_BYTES_MIN, CALL_WAIT_MAX, RECEIVE_POOL_BYTES, RECEIVING_BYTES_MAX,
+    SMALL_CALL_BYTES_MAX, TRANSFER_WAIT_MAX,
 };
 use crate::message::{Failure, Message};
 use crate::security::Caller;
@@ -63,74 +58,93 @@ struct Server {
     buffers: BufferPool,
 }
 
-impl Server {
-    async fn connection(self: Arc<Self>, socket: BoxStream, from: SocketAddr) {
-        let Some((stream, caller)) = self.router.security.accept(socket, from).await else { return };
-        let server = Arc::clone(&self);
-        let service = service_fn(move |request| {
-            let (server, caller) = (Arc::clone(&server), caller.clone());
-            async move { Ok::<_, Infallible>(server.answer(caller, request).await) }
-        });
-        let mut connection = std::pin::pin!(
-            http1::Builder::new().auto_date_header(false).serve_connection(TokioIo::new(stream), service)
-        );
-        if let Either::Left(()) = select(self.context.tasks.shutdown_requested(), connection.as_mut()).await {
-            connection.as_mut().graceful_shutdown();
-            if let Err(error) = connection.await {
-                tracing::debug!(%error, "connection ended");
-            }
-        }
-    }
-
-    async fn answer(&self, caller: Caller, request: Request<Incoming>) -> Response<Pieces> {
-        match self.call(caller, request).await {
-            // The client ignores the error kind of a successful response.
-            Ok(message) => response(StatusCode::OK, ErrorKind::Unknown, message),
-            Err(failure) => {
-                let message = Message { head: failure.detail, payload: vec![Bytes::from(failure.text)] };
-                response(StatusCode::INTERNAL_SERVER_ERROR, failure.kind, message)
-            }
-        }
-    }
-
-    async fn call(&self, caller: Caller, request: Request<Incoming>) -> Result<Message, Failure> {
-        let invalid = |text: String| Failure::plain(ErrorKind::Invalid, text);
-        let (head, body) = request.into_parts();
-        let path = head
-            .uri
-            .path()
-            .strip_prefix(PATH_PREFIX)
-            .ok_or_else(|| invalid("the URL path does not name an RPC method".to_owned()))?;
-        caller.admit(path)?;
-        let span = Span::incoming_call(path, || head.headers.get(TRACEPARENT)?.to_str().ok());
-        let remaining = Duration::from_millis(number(&head.headers, REMAINING_MS).unwrap_or(0));
-        let clock = &self.context.clock;
-        let deadline = clock.now() + remaining.min(CALL_WAIT_MAX);
-        let bytes = declared_bytes(&head.headers).map_err(|error| invalid(error.to_string()))?;
-        let no_room = |_| Failure::plain(ErrorKind::Busy, "the node receives too many bytes at once; try again later");
-        // Reserve memory before the body is read. The memory stays reserved until the handler has finished.
-        let room = match bytes {
-            0..=SMALL_CALL_BYTES_MAX => None,
-            _ => Some(clock.until(deadline, self.receiving.take(bytes)).await.map_err(no_room)?),
-        };
-        let message = match clock.within(RECEIVE_WAIT_MAX, receive(&head.headers, body, &self.buffers)).await {
-            Ok(received) => received.map_err(|error| invalid(error.to_string()))?,
-            Err(elapsed) => return Err(invalid(elapsed.to_string())),
-        };
-        if message.payload_bytes() >= ALIGNED_PAYLOAD_BYTES_MIN {
-            metrics::counter!("cairn_copied_bytes_total", "step" => "receive")
-                .increment(message.payload_bytes() as u64);
-        }
-        span.run(self.router.handle_owned(&self.context.tasks, caller, path.to_owned(), message, deadline, room)).await
-    }
+/// A call whose body may be read.
+struct Admitted {
+    method: String,
+    lengths: Lengths,
+    deadline: Instant,
+    /// The memory for the body. It stays reserved until the handler has finished.
+    _room: Option<BytePermit>,
 }
 
-fn response(status: StatusCode, kind: ErrorKind, message: Message) -> Response<Pieces> {
-    Response::builder()
-        .status(status)
-        .header(HEAD_LENGTH, message.head.len())
-        .header(CONTENT_LENGTH, message.head.len() + message.payload_bytes())
-        .header(KIND, u16::from(kind.to_wire()))
-        .body(Pieces::new(message))
-        .expect("numbers are valid header values")
+impl Server {
+    /// Answers the calls of one connection, one after the other. A handler runs to its end even if the caller closes the
+    /// connection.
+    async fn connection(&self, socket: BoxStream, from: SocketAddr) {
+        let Some((stream, caller)) = self.router.security.accept(socket, from).await else { return };
+        let (mut wire, mut shutdown) = (Wire::new(stream), pin!(self.context.tasks.shutdown_requested()));
+        while let Either::Right(Ok(request)) = select(shutdown.as_mut(), wire.headers()).await {
+            match self.answer(&mut wire, &caller, request).await {
+                Ok(Afterwards::KeepOpen) => {}
+                Ok(Afterwards::Close) => break,
+                Err(error) => return tracing::debug!(%error, "connection ended"),
+            }
+        }
+        // The caller may be gone already.
+        let _ = self.in_time(wire.close()).await;
+    }
+
+    async fn answer(&self, wire: &mut Wire, caller: &Caller, request: RequestHeaders) -> io::Result<Afterwards> {
+        let RequestHeaders { method, lengths, remaining, traceparent } = request;
+        let deadline = self.context.clock.now() + remaining.min(CALL_WAIT_MAX);
+        let call = match self.admit(caller, method, lengths, deadline).await {
+            Ok(call) => call,
+            Err(refusal) => return self.refuse(wire, lengths, refusal).await,
+        };
+        let span = Span::incoming_call(&call.method, || traceparent.as_deref());
+        let message = self.in_time(wire.body(call.lengths, &self.buffers)).await?;
+        if call.lengths.payload >= ALIGNED_PAYLOAD_BYTES_MIN {
+            metrics::counter!("cairn_copied_bytes_total", "step" => "receive").increment(call.lengths.payload as u64);
+        }
+        let outcome = span.run(self.router.handle(caller, &call.method, message, call.deadline)).await;
+        drop(call);
+        let afterwards = if self.context.tasks.is_shutting_down() { Afterwards::Close } else { Afterwards::KeepOpen };
+        self.send(wire, outcome, afterwards).await?;
+        Ok(afterwards)
+    }
+
+    /// Checks a call, and reserves the memory for its body.
+    async fn admit(
+        &self,
+        caller: &Caller,
+        method: Option<String>,
+        lengths: Option<Lengths>,
+        deadline: Instant,
+    ) -> Result<Admitted, Failure> {
+        let invalid = |text: &str| Failure::plain(ErrorKind::Invalid, text);
+        let method = method.ok_or_else(|| invalid("the URL path does not name an RPC method"))?;
+        caller.admit(&method)?;
+        let lengths = lengths.ok_or_else(|| invalid(MALFORMED))?;
+        let no_room = |_| Failure::plain(ErrorKind::Busy, "the node receives too many bytes at once; try again later");
+        let room = match lengths.total() {
+            0..=SMALL_CALL_BYTES_MAX => None,
+            bytes => Some(self.context.clock.until(deadline, self.receiving.take(bytes)).await.map_err(no_room)?),
+        };
+        Ok(Admitted { method, lengths, deadline, _room: room })
+    }
+
+    /// Answers a call whose body is unread. Skips a small body, so that the connection can carry the next call.
+    async fn refuse(&self, wire: &mut Wire, lengths: Option<Lengths>, refusal: Failure) -> io::Result<Afterwards> {
+        let small = lengths.filter(|lengths| lengths.total() <= SMALL_CALL_BYTES_MAX);
+        let afterwards = if small.is_some() { Afterwards::KeepOpen } else { Afterwards::Close };
+        self.send(wire, Err(refusal), afterwards).await?;
+        if let Some(lengths) = small {
+            self.in_time(wire.body(lengths, &self.buffers)).await?;
+        }
+        Ok(afterwards)
+    }
+
+    async fn send(&self, wire: &mut Wire, outcome: Result<Message, Failure>, afterwards: Afterwards) -> io::Result<()> {
+        let (failure, message) = match outcome {
+            Ok(message) => (None, message),
+            Err(Failure { kind, detail, text }) => {
+                (Some(kind), Message { head: detail, payload: vec![Bytes::from(text)] })
+            }
+        };
+        self.in_time(wire.send(&AnswerHeaders::encode(failure, &message, afterwards), &message)).await
+    }
+
+    async fn in_time<T>(&self, transfer: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        self.context.clock.within(TRANSFER_WAIT_MAX, transfer).await.map_err(|_| io::ErrorKind::TimedOut)?
+    }
 }
