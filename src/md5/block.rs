@@ -1,5 +1,6 @@
 //! The compression function of MD5 (RFC 1321), computed for `L` bodies at the same time. Each body uses one *lane*: one
 //! element of every vector.
+#![allow(clippy::needless_range_loop, reason = "without LTO, `zip` can stay a call in the innermost loop")]
 
 /// One word of each body.
 pub(crate) type Words<const L: usize> = [u32; L];
@@ -84,63 +85,79 @@ const SINES: [u32; 64] = [
 /// number of its row four times.
 const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
 
-/// Adds the first `blocks` blocks of each body to its state. One loop over the lanes holds all 64 steps, so that the
-/// compiler turns each operation into one vector instruction. With a loop in each step, it would do so only under LTO.
+/// The sixteen words of one block of each body.
+pub(crate) type Message<const L: usize> = [Words<L>; 16];
+
+/// Adds `blocks` blocks of each body to its state. `message_at` returns the blocks at a byte offset.
 ///
-/// # Panics
-/// If a body has fewer blocks.
+/// One loop over the lanes holds all 64 steps, so that the compiler turns each operation into one vector instruction.
+/// With a loop in each step, it would do so only under LTO.
 #[inline(always)]
-pub(crate) fn compress<const L: usize>(state: &mut State<L>, bodies: &[&[u8]; L], blocks: usize) {
+pub(crate) fn compress<const L: usize>(state: &mut State<L>, blocks: usize, message_at: impl Fn(usize) -> Message<L>) {
+    // The compiler adds known constants last. That would make each step wait for one more addition.
+    let sines = std::hint::black_box(&SINES);
+    let mut current = *state;
     for number in 0..blocks {
-        let at = number * BLOCK_BYTES;
-        let mut message = [[0; L]; 16];
-        for (lane, body) in bodies.iter().enumerate() {
-            let block = &body[at..at + BLOCK_BYTES];
-            for (words, bytes) in message.iter_mut().zip(block.as_chunks::<4>().0) {
-                words[lane] = u32::from_le_bytes(*bytes);
-            }
-        }
+        let message = message_at(number * BLOCK_BYTES);
         for lane in 0..L {
-            take_block(state, &message, lane);
+            take_block(&mut current, &message, sines, lane);
         }
     }
+    *state = current;
+}
+
+/// Returns the block at the offset `at` of each body.
+///
+/// # Panics
+/// If a body is too short.
+#[inline(always)]
+pub(crate) fn message<const L: usize>(bodies: &[&[u8]; L], at: usize) -> Message<L> {
+    let mut message = [[0; L]; 16];
+    for lane in 0..L {
+        let block = bodies[lane][at..at + BLOCK_BYTES].as_chunks::<4>().0;
+        for number in 0..16 {
+            message[number][lane] = u32::from_le_bytes(block[number]);
+        }
+    }
+    message
 }
 
 /// Unrolls the sixteen steps of a round. The compiler keeps the words in registers only if every index is a constant.
 /// Each round reads the words of the message in its own order: a step reads word `(factor * step + first) % 16`.
 macro_rules! round {
-    ($state:ident, $word_at:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
-        round!(@four 0, $state, $word_at, $number, ($factor, $first), $mix);
-        round!(@four 4, $state, $word_at, $number, ($factor, $first), $mix);
-        round!(@four 8, $state, $word_at, $number, ($factor, $first), $mix);
-        round!(@four 12, $state, $word_at, $number, ($factor, $first), $mix);
+    ($state:ident, $word_at:ident, $sines:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
+        round!(@four 0, $state, $word_at, $sines, $number, ($factor, $first), $mix);
+        round!(@four 4, $state, $word_at, $sines, $number, ($factor, $first), $mix);
+        round!(@four 8, $state, $word_at, $sines, $number, ($factor, $first), $mix);
+        round!(@four 12, $state, $word_at, $sines, $number, ($factor, $first), $mix);
     };
-    (@four $step:literal, $state:ident, $word_at:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
+    (@four $step:literal, $state:ident, $word_at:ident, $sines:ident, $number:literal, ($factor:literal, $first:literal), $mix:expr) => {
         let [a, b, c, d] = &mut $state;
         let word = |step: usize| $word_at(($factor * step + $first) % 16);
         let [first, second, third, fourth] = SHIFTS[$number];
-        step(a, [*b, *c, *d], word($step), SINES[$number * 16 + $step], first, $mix);
-        step(d, [*a, *b, *c], word($step + 1), SINES[$number * 16 + $step + 1], second, $mix);
-        step(c, [*d, *a, *b], word($step + 2), SINES[$number * 16 + $step + 2], third, $mix);
-        step(b, [*c, *d, *a], word($step + 3), SINES[$number * 16 + $step + 3], fourth, $mix);
+        step(a, [*b, *c, *d], word($step), $sines[$number * 16 + $step], first, $mix);
+        step(d, [*a, *b, *c], word($step + 1), $sines[$number * 16 + $step + 1], second, $mix);
+        step(c, [*d, *a, *b], word($step + 2), $sines[$number * 16 + $step + 2], third, $mix);
+        step(b, [*c, *d, *a], word($step + 3), $sines[$number * 16 + $step + 3], fourth, $mix);
     };
 }
 
 #[inline(always)]
-fn take_block<const L: usize>(state: &mut State<L>, message: &[Words<L>; 16], lane: usize) {
+fn take_block<const L: usize>(state: &mut State<L>, message: &Message<L>, sines: &[u32; 64], lane: usize) {
     let mut next = [state[0][lane], state[1][lane], state[2][lane], state[3][lane]];
     let word = |number: usize| message[number][lane];
-    round!(next, word, 0, (1, 0), |b, c, d| d ^ (b & (c ^ d)));
-    round!(next, word, 1, (5, 1), |b, c, d| c ^ (d & (b ^ c)));
-    round!(next, word, 2, (3, 5), |b, c, d| b ^ c ^ d);
-    round!(next, word, 3, (7, 0), |b, c, d| c ^ (b | !d));
-    for (words, added) in state.iter_mut().zip(next) {
-        words[lane] = words[lane].wrapping_add(added);
+    round!(next, word, sines, 0, (1, 0), |b, c, d| d ^ (b & (c ^ d)));
+    round!(next, word, sines, 1, (5, 1), |b, c, d| (c & !d) | (b & d));
+    round!(next, word, sines, 2, (3, 5), |b, c, d| b ^ (c ^ d));
+    round!(next, word, sines, 3, (7, 0), |b, c, d| c ^ (b | !d));
+    for number in 0..4 {
+        state[number][lane] = state[number][lane].wrapping_add(next[number]);
     }
 }
 
 #[inline(always)]
 fn step(a: &mut u32, [b, c, d]: [u32; 3], word: u32, sine: u32, shift: u32, mix: impl Fn(u32, u32, u32) -> u32) {
-    let sum = a.wrapping_add(mix(b, c, d)).wrapping_add(sine).wrapping_add(word);
+    // `b` is the result of the previous step. Everything that does not need it is added first.
+    let sum = word.wrapping_add(sine).wrapping_add(*a).wrapping_add(mix(b, c, d));
     *a = b.wrapping_add(sum.rotate_left(shift));
 }

@@ -1,7 +1,7 @@
 //! The MD5 of one body. It is called a *lane* because it takes one element of each vector when several bodies are
 //! hashed together with vector instructions.
 
-use crate::block::{BLOCK_BYTES, INITIAL_STATE, compress};
+use crate::block::{BLOCK_BYTES, INITIAL_STATE, compress, message};
 
 /// Size of the length field at the end of MD5's padding.
 const LENGTH_BYTES: usize = 8;
@@ -88,7 +88,7 @@ impl Md5Lane {
 
     fn take_blocks(&mut self, bytes: &[u8]) {
         let mut state = self.state.map(|word| [word]);
-        compress(&mut state, &[bytes], bytes.len() / BLOCK_BYTES);
+        compress(&mut state, bytes.len() / BLOCK_BYTES, |at| message(&[bytes], at));
         self.state = state.map(|[word]| word);
         self.hashed += bytes.len() as u64;
     }

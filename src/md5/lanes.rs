@@ -1,8 +1,10 @@
 //! Computes the MD5s of several bodies together, with vector instructions. Each body uses one *lane*: one element of
 //! every vector.
 
-use crate::block::{BLOCK_BYTES, State, compress};
+use crate::block::{BLOCK_BYTES, State, compress, message};
 use crate::lane::Md5Lane;
+#[cfg(target_arch = "x86_64")]
+use crate::x86::{compress_with_avx, has_avx2};
 
 /// Number of MD5s that are computed together.
 pub const LANES: usize = 8;
@@ -58,50 +60,20 @@ fn take_blocks(group: &mut [(&mut Md5Lane, &[u8])], blocks: usize) {
 
 /// Returns how many bodies are needed to make vector instructions worthwhile. Fewer bodies are hashed one by one.
 fn vectorized_min() -> usize {
-    if has_avx512() { 2 } else { 4 }
-}
-
-#[cfg(target_arch = "x86_64")]
-fn has_avx512() -> bool {
-    is_x86_feature_detected!("avx512f")
-        && is_x86_feature_detected!("avx512vl")
-        && is_x86_feature_detected!("avx512bw")
-        && is_x86_feature_detected!("avx512dq")
-}
-
-#[cfg(not(target_arch = "x86_64"))]
-fn has_avx512() -> bool {
-    false
+    #[cfg(target_arch = "x86_64")]
+    if has_avx2() {
+        return 2;
+    }
+    4
 }
 
 /// Runs [`compress`] with the best vector instructions of this processor.
-#[cfg(target_arch = "x86_64")]
-#[expect(unsafe_code, reason = "each function is called only after its processor features were detected")]
 fn compress_all(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize) {
-    #[target_feature(enable = "avx2")]
-    fn with_avx2(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize) {
-        compress(state, bodies, blocks);
+    #[cfg(target_arch = "x86_64")]
+    if has_avx2() {
+        return compress_with_avx(state, bodies, blocks);
     }
-
-    // The vectors have 256 bits, as with AVX2. AVX-512 is faster because it needs only one instruction for a rotation,
-    // and only one for a logic operation with three inputs.
-    #[target_feature(enable = "avx2,avx512f,avx512vl,avx512bw,avx512dq")]
-    fn with_avx512(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize) {
-        compress(state, bodies, blocks);
-    }
-
-    match (is_x86_feature_detected!("avx2"), has_avx512()) {
-        // SAFETY: the processor has every feature that the function is compiled for.
-        (true, true) => unsafe { with_avx512(state, bodies, blocks) },
-        // SAFETY: as above.
-        (true, false) => unsafe { with_avx2(state, bodies, blocks) },
-        (false, _) => compress(state, bodies, blocks),
-    }
-}
-
-#[cfg(not(target_arch = "x86_64"))]
-fn compress_all(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize) {
-    compress(state, bodies, blocks);
+    compress(state, blocks, |at| message(bodies, at));
 }
 
 #[cfg(test)]
