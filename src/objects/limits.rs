@@ -47,9 +47,12 @@ pub const STRETCH_BYTES: u64 = MIB;
 /// Blobs of one body in flight at once: one is synced while the next one is filled.
 pub const BLOBS_IN_FLIGHT: usize = 2;
 
-/// A body of at least this length gets its MD5 from a shared task, which hashes several bodies together. Shorter bodies
-/// are hashed directly.
-pub const MD5_TASK_BYTES_MIN: usize = 512 * KIB as usize;
+/// Bytes of a body that may wait to be hashed together with those of other bodies. At worst, an upload must hash this
+/// much after its fragments are durable, which takes about 3 ms.
+pub const HASHER_BACKLOG_BYTES: usize = 2 * MIB as usize;
+
+/// Longest time that bytes wait to be hashed together with those of other bodies. They hold their memory meanwhile.
+pub const HASHER_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Number of bodies that one hashing task handles. The vector instructions hash `LANES` bodies at once, so a full task
 /// needs two passes.

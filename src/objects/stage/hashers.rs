@@ -6,7 +6,8 @@
 //! same buffers that are sent to the disks.
 //! # Concurrency
 //! Simultaneous bodies share a task, which hashes a piece of each in one pass. The task ends when its last body is
-//! finished. The task never waits for a slow body, so all queued bytes are hashed soon and their memory is released. If
+//! finished. A pass costs the same for two bodies as for eight, so the task lets bytes wait for those of other bodies,
+//! but only briefly ([`Bodies::is_worth_a_pass`]): their memory is released only after hashing. If
 //! the task is stopped or panics, its bodies get no digest, their memory is released, and later bodies get a new task.
 //! # Limits
 //! Queued bytes count against the memory budget for incoming bodies, because each `Batch` holds a `BytePermit`.
@@ -15,64 +16,38 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use cairn_md5::{Md5Lane, update_all};
+use cairn_md5::{LANES, Md5Lane, update_all};
 use cairn_runtime::permits::BytePermit;
-use cairn_runtime::{Context, OnExit};
-use cairn_s3::checksum::{Md5, Md5Digest};
+use cairn_runtime::{Clock, Context, OnExit};
+use cairn_s3::checksum::Md5Digest;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use crate::limits::{BODIES_PER_HASHER, HASHER_TURN_BYTES, HASHERS_MAX, MD5_TASK_BYTES_MIN};
+use crate::limits::{BODIES_PER_HASHER, HASHER_BACKLOG_BYTES, HASHER_TURN_BYTES, HASHER_WAIT_MAX, HASHERS_MAX};
 use crate::objects::Core;
 
-/// The MD5 of one body. A short body is hashed directly, a long one together with others ([`Hashers`]).
+/// The MD5 of one body. The body joins a task of [`Hashers`] with its first bytes.
 pub(super) struct BodyMd5 {
     core: Arc<Core>,
-    held: Vec<Batch>,
-    held_bytes: usize,
     hash: Option<BodyHash>,
 }
 
 impl BodyMd5 {
     pub(super) fn new(core: Arc<Core>) -> Self {
-        Self { core, held: Vec::new(), held_bytes: 0, hash: None }
+        Self { core, hash: None }
     }
 
-    /// Takes the next bytes. The first [`MD5_TASK_BYTES_MIN`] are only collected, so that short bodies need no task.
     pub(super) fn push(&mut self, batch: Batch) {
-        self.held_bytes += batch.pieces.iter().map(Bytes::len).sum::<usize>();
-        self.held.push(batch);
-        if self.hash.is_some() || self.held_bytes >= MD5_TASK_BYTES_MIN {
-            self.hand_over();
-        }
+        self.hash.get_or_insert_with(|| self.core.hashers.begin(&self.core.context)).push(batch);
     }
 
-    /// Passes all collected bytes to the shared task. Call this before waiting for memory: the collected bytes hold
-    /// memory, so two bodies could otherwise deadlock, each waiting for the other's memory.
-    pub(super) fn hand_over(&mut self) {
-        if self.held.is_empty() {
-            return;
-        }
-        let hash = self.hash.get_or_insert_with(|| self.core.hashers.begin(&self.core.context));
-        self.held.drain(..).for_each(|batch| hash.push(batch));
-    }
-
-    /// Returns the digest of all bytes, or `None` if the process stops.
-    pub(super) async fn finish(mut self) -> Option<Md5Digest> {
-        if self.hash.is_some() {
-            self.hand_over();
-        }
+    /// Returns the digest of all bytes, or `None` if the process stops. Waits for no other body.
+    pub(super) async fn finish(self) -> Option<Md5Digest> {
         match self.hash {
             Some(hash) => hash.finish().await,
-            None => Some(digest_of(&self.held)),
+            None => Some(Md5Digest::of(b"")),
         }
     }
-}
-
-fn digest_of(batches: &[Batch]) -> Md5Digest {
-    let mut md5 = Md5::new();
-    batches.iter().flat_map(|batch| &batch.pieces).for_each(|piece| md5.update(piece));
-    md5.finish()
 }
 
 /// Consecutive bytes of a body, and the permit for their memory.
@@ -142,7 +117,8 @@ impl Hasher {
             (number, std::mem::replace(&mut inbox.is_running, true))
         };
         if !was_running {
-            context.tasks.spawn("md5", OnExit::Ignore, work(TaskGuard { hasher: Arc::clone(self), is_over: false }));
+            let guard = TaskGuard { hasher: Arc::clone(self), is_over: false };
+            context.tasks.spawn("md5", OnExit::Ignore, work(guard, context.clock.clone()));
         }
         number
     }
@@ -212,15 +188,20 @@ impl Drop for BodyHash {
 struct Body {
     md5: Md5Lane,
     pieces: VecDeque<(Bytes, Arc<BytePermit>)>,
+    /// The length of all `pieces`.
+    queued_bytes: usize,
+    /// How many of `queued_bytes` have waited for [`HASHER_WAIT_MAX`].
+    overdue_bytes: usize,
     digest_sender: Option<oneshot::Sender<Md5Digest>>,
 }
 
 #[derive(Default)]
 struct Bodies(BTreeMap<u64, Body>);
 
-async fn work(mut guard: TaskGuard) {
+async fn work(mut guard: TaskGuard, clock: Clock) {
     let hasher = Arc::clone(&guard.hasher);
     let (mut bodies, mut ended) = (Bodies::default(), 0);
+    let mut overdue_at = clock.now() + HASHER_WAIT_MAX;
     loop {
         let messages = {
             let mut inbox = hasher.inbox.lock();
@@ -233,13 +214,26 @@ async fn work(mut guard: TaskGuard) {
             std::mem::take(&mut inbox.messages)
         };
         let abandoned = bodies.take(messages);
-        let has_hashed = bodies.hash();
+        if bodies.waiting() == 0 {
+            overdue_at = clock.now() + HASHER_WAIT_MAX;
+        } else if clock.now() >= overdue_at {
+            overdue_at = clock.now() + HASHER_WAIT_MAX;
+            bodies.0.values_mut().for_each(|body| body.overdue_bytes = body.queued_bytes);
+        }
+        let is_hashing = bodies.is_worth_a_pass();
+        if is_hashing {
+            bodies.hash();
+        }
         ended = abandoned + bodies.send_digests();
-        if has_hashed {
+        if is_hashing {
             // Let other tasks push bytes meanwhile. Hashing several bodies together costs little more than hashing one.
             tokio::task::yield_now().await;
-        } else if ended == 0 {
+        } else if ended == 0 && bodies.waiting() == 0 {
             hasher.woken.notified().await;
+            overdue_at = clock.now() + HASHER_WAIT_MAX;
+        } else if ended == 0 {
+            // The next turn of the loop handles both outcomes.
+            let _ = clock.until(overdue_at, hasher.woken.notified()).await;
         }
     }
 }
@@ -251,9 +245,10 @@ impl Bodies {
         for (number, message) in messages {
             match message {
                 Message::Bytes(Batch { pieces, memory }) => {
+                    let body = self.0.entry(number).or_default();
+                    body.queued_bytes += pieces.iter().map(Bytes::len).sum::<usize>();
                     let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
-                    let pieces = pieces.map(|piece| (piece, Arc::clone(&memory)));
-                    self.0.entry(number).or_default().pieces.extend(pieces);
+                    body.pieces.extend(pieces.map(|piece| (piece, Arc::clone(&memory))));
                 }
                 Message::Finish(digest_sender) => self.0.entry(number).or_default().digest_sender = Some(digest_sender),
                 Message::Abandon => {
@@ -265,25 +260,37 @@ impl Bodies {
         abandoned
     }
 
-    /// Hashes a piece of each body that has bytes queued. Returns whether there was any.
-    fn hash(&mut self) -> bool {
-        let waiting = self.0.values_mut().filter_map(|body| {
-            let (piece, _) = body.pieces.front()?;
-            Some((&mut body.md5, &piece[..piece.len().min(HASHER_TURN_BYTES)]))
-        });
-        let mut waiting: Vec<_> = waiting.collect();
-        if waiting.is_empty() {
-            return false;
-        }
-        update_all(&mut waiting);
+    /// Returns the number of bodies that have bytes queued.
+    fn waiting(&self) -> usize {
+        self.0.values().filter(|body| body.queued_bytes > 0).count()
+    }
+
+    /// Returns whether to hash now: no further body could join the pass, or one body should not wait any longer.
+    fn is_worth_a_pass(&self) -> bool {
+        let is_urgent = |body: &Body| {
+            body.overdue_bytes > 0
+                || body.queued_bytes > HASHER_BACKLOG_BYTES
+                || (body.queued_bytes > 0 && body.digest_sender.is_some())
+        };
+        self.waiting() >= self.0.len().clamp(1, LANES) || self.0.values().any(is_urgent)
+    }
+
+    /// Hashes a piece of each body that has bytes queued. All pieces have the same length, so that no body is left to
+    /// be hashed alone.
+    fn hash(&mut self) {
+        let fronts = self.0.values().filter_map(|body| Some(body.pieces.front()?.0.len()));
+        let len = fronts.fold(HASHER_TURN_BYTES, usize::min);
+        let waiting = self.0.values_mut().filter_map(|body| Some((&mut body.md5, &body.pieces.front()?.0[..len])));
+        update_all(&mut waiting.collect::<Vec<_>>());
         for body in self.0.values_mut() {
             let Some((piece, _)) = body.pieces.front_mut() else { continue };
-            piece.advance(piece.len().min(HASHER_TURN_BYTES));
+            piece.advance(len);
+            body.queued_bytes -= len;
+            body.overdue_bytes = body.overdue_bytes.saturating_sub(len);
             if piece.is_empty() {
                 body.pieces.pop_front();
             }
         }
-        true
     }
 
     /// Sends the digest of each body that is completely hashed. Returns the number of these bodies.
@@ -373,6 +380,30 @@ mod tests {
             assert_eq!(pushing.finish().await, None);
             assert!(budget.try_take(1_000).is_some(), "a dead task holds no memory");
             assert_eq!(hashers.begin(&context).finish().await, Some(Md5Digest::of(b"")));
+        });
+    }
+
+    #[test]
+    fn bytes_wait_only_briefly_for_a_body_that_has_stalled() {
+        sim::run(4, |context| async move {
+            let (hashers, budget, clock) = (Hashers::default(), ByteBudget::new(1_000), &context.clock);
+            // Returns how long the bytes have kept their memory.
+            let push = async |hash: &BodyHash| {
+                let (memory, began) = (Arc::new(budget.take(1_000).await), clock.now());
+                hash.push(Batch { pieces: vec![bytes(1, 1_000)], memory });
+                drop(budget.take(1_000).await);
+                clock.now() - began
+            };
+            let stalled = hashers.begin(&context);
+            assert_eq!(push(&stalled).await, Duration::ZERO, "a lone body waits for nobody");
+            clock.sleep(10 * HASHER_WAIT_MAX).await;
+            let other = hashers.begin(&context);
+            assert_eq!(push(&other).await, HASHER_WAIT_MAX);
+
+            let (memory, began) = (Arc::new(budget.take(1_000).await), clock.now());
+            other.push(Batch { pieces: vec![bytes(1, 1_000)], memory });
+            assert_eq!(other.finish().await, Some(Md5Digest::of(&bytes(1, 1_000).repeat(2))));
+            assert_eq!(clock.now(), began, "a complete body waits for nobody");
         });
     }
 

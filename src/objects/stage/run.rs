@@ -99,14 +99,14 @@ impl RunStager {
             let filled = self.fill(&mut intake, group.geometry, ticket.blob()).await?;
             self.start(group, filled, ticket).await?;
         }
-        // Finish the MD5 first, so that it is computed while the last blobs are still being written.
+        while !self.in_flight.is_empty() {
+            self.await_oldest().await?;
+        }
+        // Finish the MD5 last. While the blobs are written, its bytes can wait to be hashed with those of other bodies.
         let measured = match self.sums.take() {
             Some(Sums { tally, md5 }) => md5.finish().await.map(|md5| tally.finish(md5)),
             None => intake.measured(),
         };
-        while !self.in_flight.is_empty() {
-            self.await_oldest().await?;
-        }
         let measured = measured.ok_or(BlobError::Stopped)?;
         let run = StagedRun { run: self.label.run, blobs: self.places, ..StagedRun::default() };
         Ok(Staged::run(measured, HeldRun::new(run, begun, self.tickets, self.publish_signal)))
@@ -234,10 +234,6 @@ impl RunStager {
     async fn memory_within(&mut self, wait: Duration, bytes: u64) -> Option<BytePermit> {
         if let Some(permit) = self.core.stage_budget.try_take(bytes) {
             return Some(permit);
-        }
-        if let Some(sums) = &mut self.sums {
-            // Bytes that wait to be hashed hold memory too. Have them hashed now, before waiting for more memory.
-            sums.md5.hand_over();
         }
         let in_turn = self.core.stage_turns.take(&self.core.stage_budget, self.account, bytes);
         self.core.context.clock.within(wait, in_turn).await.ok()
