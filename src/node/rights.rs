@@ -34,6 +34,7 @@ pub(super) const METHOD_RIGHTS: &[MethodRight] = &[
     allow("storage/reserve", &[Gateway]),
     allow("storage/release", &[Gateway]),
     allow("storage/put", &[Gateway]),
+    allow("storage/put-batch", &[Gateway]),
     allow("storage/delete", &[Gateway]),
     allow("disks/order", &[Gateway]),
 ];

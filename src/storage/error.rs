@@ -70,24 +70,48 @@ record! {
     }
 }
 
+impl StorageErrorRecord {
+    pub(crate) fn of(error: &StorageError) -> Self {
+        let (number, disk, text) = match error {
+            StorageError::NoSuchDisk(disk) => (1, *disk, String::new()),
+            StorageError::NoSuchFragment => (2, Default::default(), String::new()),
+            StorageError::Busy => (3, Default::default(), String::new()),
+            StorageError::Full => (4, Default::default(), String::new()),
+            StorageError::Fenced => (5, Default::default(), String::new()),
+            StorageError::StaleEpoch => (6, Default::default(), String::new()),
+            StorageError::BelowSweptFloor => (7, Default::default(), String::new()),
+            StorageError::Invalid(text) => (8, Default::default(), text.clone()),
+            StorageError::Corrupt => (9, Default::default(), String::new()),
+            StorageError::Unreachable => (10, Default::default(), String::new()),
+            StorageError::Lost => (11, Default::default(), String::new()),
+            StorageError::Io(text) => (12, Default::default(), text.clone()),
+        };
+        Self { number, disk, text, ..Self::default() }
+    }
+
+    /// Returns `None` for an error of a later release.
+    pub(crate) fn into_error(self) -> Option<StorageError> {
+        Some(match self.number {
+            1 => StorageError::NoSuchDisk(self.disk),
+            2 => StorageError::NoSuchFragment,
+            3 => StorageError::Busy,
+            4 => StorageError::Full,
+            5 => StorageError::Fenced,
+            6 => StorageError::StaleEpoch,
+            7 => StorageError::BelowSweptFloor,
+            8 => StorageError::Invalid(self.text),
+            9 => StorageError::Corrupt,
+            10 => StorageError::Unreachable,
+            11 => StorageError::Lost,
+            12 => StorageError::Io(self.text),
+            _ => return None,
+        })
+    }
+}
+
 /// Encodes an error as the answer to a call.
 pub(crate) fn to_failure(error: &StorageError) -> Failure {
-    let (number, disk, text) = match error {
-        StorageError::NoSuchDisk(disk) => (1, *disk, String::new()),
-        StorageError::NoSuchFragment => (2, Default::default(), String::new()),
-        StorageError::Busy => (3, Default::default(), String::new()),
-        StorageError::Full => (4, Default::default(), String::new()),
-        StorageError::Fenced => (5, Default::default(), String::new()),
-        StorageError::StaleEpoch => (6, Default::default(), String::new()),
-        StorageError::BelowSweptFloor => (7, Default::default(), String::new()),
-        StorageError::Invalid(text) => (8, Default::default(), text.clone()),
-        StorageError::Corrupt => (9, Default::default(), String::new()),
-        StorageError::Unreachable => (10, Default::default(), String::new()),
-        StorageError::Lost => (11, Default::default(), String::new()),
-        StorageError::Io(text) => (12, Default::default(), text.clone()),
-    };
-    let record = StorageErrorRecord { number, disk, text, ..StorageErrorRecord::default() };
-    Failure { kind: error.kind(), detail: record.encode(), text: error.to_string() }
+    Failure { kind: error.kind(), detail: StorageErrorRecord::of(error).encode(), text: error.to_string() }
 }
 
 /// Translates a failed call into a storage error.
@@ -103,22 +127,8 @@ fn from_failure(failure: Failure) -> StorageError {
     if failure.detail.is_empty() {
         return of_kind(failure.kind, failure.text);
     }
-    let Ok(record) = StorageErrorRecord::decode(failure.detail) else { return StorageError::Invalid(failure.text) };
-    match record.number {
-        1 => StorageError::NoSuchDisk(record.disk),
-        2 => StorageError::NoSuchFragment,
-        3 => StorageError::Busy,
-        4 => StorageError::Full,
-        5 => StorageError::Fenced,
-        6 => StorageError::StaleEpoch,
-        7 => StorageError::BelowSweptFloor,
-        8 => StorageError::Invalid(record.text),
-        9 => StorageError::Corrupt,
-        10 => StorageError::Unreachable,
-        11 => StorageError::Lost,
-        12 => StorageError::Io(record.text),
-        _ => StorageError::Invalid(failure.text),
-    }
+    let known = StorageErrorRecord::decode(failure.detail).ok().and_then(StorageErrorRecord::into_error);
+    known.unwrap_or(StorageError::Invalid(failure.text))
 }
 
 /// Translates an error that comes from the RPC layer itself rather than from the storage service.

@@ -10,13 +10,17 @@ use cairn_rpc::{Caller, Failure, Handler, Message};
 use cairn_runtime::{Clock, Instant};
 use cairn_types::record::{FieldError, Record};
 use cairn_types::{Epoch, ErrorKind, FragmentIndex, GroupId};
+use futures::future::join_all;
 use parking_lot::Mutex;
 
 use crate::error::{StorageError, to_failure};
-use crate::limits::{LEAVE_CHECK_INTERVAL, LIST_FRAGMENTS_MAX, RESERVATION_KEEP_MAX, RESERVATIONS_MAX};
+use crate::limits::{
+    BATCH_FRAGMENTS_MAX, LEAVE_CHECK_INTERVAL, LIST_FRAGMENTS_MAX, RESERVATION_KEEP_MAX, RESERVATIONS_MAX,
+};
 use crate::messages::{
-    CellsAnswer, ContainsAnswer, FragmentsCall, ListAnswer, ListCall, NO_PROMISE, PutCall, RaiseEpochsCall, ReadCall,
-    ReleaseCall, ReserveAnswer, ReserveCall, StatusAnswer, join_digests, split_digests,
+    CellsAnswer, ContainsAnswer, FragmentsCall, ListAnswer, ListCall, NO_PROMISE, PutAnswer, PutBatchAnswer,
+    PutBatchCall, PutCall, PutOutcome, RaiseEpochsCall, ReadCall, ReleaseCall, ReserveAnswer, ReserveCall,
+    StatusAnswer, join_digests, split_digests,
 };
 use crate::received::verify;
 use crate::service::{FragmentService, ListRange, MovedCopies, PutFragment, ReadCells, Reservation};
@@ -118,10 +122,28 @@ impl StorageHandler {
     }
 
     async fn put(&self, message: Message, deadline: Instant) -> Result<Message, Failure> {
-        let call: PutCall = decode(message.head)?;
-        let invalid = |text: &str| to_failure(&StorageError::Invalid(text.to_owned()));
-        let bytes = message.payload.iter().map(Bytes::len).sum::<usize>() as u64;
-        let room = self.room(&call, bytes).await.map_err(|error| to_failure(&error))?;
+        self.store(decode(message.head)?, message.payload, deadline).await.map_err(|error| to_failure(&error))?;
+        Ok(Message::of(PutAnswer { takes_batches: true, ..PutAnswer::default() }.encode()))
+    }
+
+    async fn put_batch(&self, message: Message, deadline: Instant) -> Result<Message, Failure> {
+        let PutBatchCall { puts, .. } = decode(message.head.clone())?;
+        let mut cells = message.into_payload();
+        let announced = puts.iter().try_fold(0_u64, |sum, put| sum.checked_add(put.bytes));
+        if puts.len() > BATCH_FRAGMENTS_MAX || announced != Some(cells.len() as u64) {
+            let text = "the batch has too many fragments, or their lengths do not match its payload";
+            return Err(to_failure(&StorageError::Invalid(text.to_owned())));
+        }
+        let stores =
+            puts.into_iter().map(|put| self.store(put.call, vec![cells.split_to(put.bytes as usize)], deadline));
+        let outcomes = join_all(stores).await.into_iter().map(PutOutcome::of).collect();
+        Ok(Message::of(PutBatchAnswer { outcomes, ..PutBatchAnswer::default() }.encode()))
+    }
+
+    async fn store(&self, call: PutCall, payload: Vec<Bytes>, deadline: Instant) -> Result<(), StorageError> {
+        let invalid = |text: &str| StorageError::Invalid(text.to_owned());
+        let bytes = payload.iter().map(Bytes::len).sum::<usize>() as u64;
+        let room = self.room(&call, bytes).await?;
         let fragment = PutFragment {
             label: call.label,
             blob: call.blob,
@@ -133,15 +155,14 @@ impl StorageHandler {
             group: call.group,
             epoch: call.epoch,
             blob_bytes: call.blob_bytes,
-            payload: message.payload,
+            payload,
             traffic: call.traffic,
             digests: split_digests(&call.digests).ok_or_else(|| invalid("the digests are not 16 bytes each"))?,
         };
         // Verify the digests, because this fragment crossed the network. Local callers skip this check: they have just
         // computed the digests themselves.
-        verify(&fragment).map_err(|error| to_failure(&error))?;
-        self.service.put(room, fragment, deadline).await.map_err(|error| to_failure(&error))?;
-        Ok(Message::default())
+        verify(&fragment)?;
+        self.service.put(room, fragment, deadline).await
     }
 
     /// Returns the reservation for a fragment that has arrived. If the sender made none, tries to reserve room now.
@@ -236,6 +257,7 @@ impl Handler for StorageHandler {
             "reserve" => self.reserve(message.head, deadline).await,
             "release" => self.release(message.head),
             "put" => self.put(message, deadline).await,
+            "put-batch" => self.put_batch(message, deadline).await,
             "read" => self.read(message.head, deadline).await,
             "contains" => self.contains(message.head, deadline).await,
             "verify" => self.verify(message.head, deadline).await,

@@ -28,6 +28,7 @@ mod received;
 mod remote;
 mod scrub;
 mod service;
+mod short_puts;
 #[cfg(test)]
 mod tests;
 mod watch;

@@ -14,6 +14,16 @@ pub const RESERVATIONS_MAX: usize = 4_096;
 /// again. For short fragments, an occasional wasted transfer costs less than a reservation before every put.
 pub const ROOM_WITH_DATA_BYTES_MAX: u64 = 256 * KIB;
 
+/// Longest fragment that is sent in one call with others. A batch then fits into one buffer of the receiver.
+pub const BATCHED_FRAGMENT_BYTES_MAX: u64 = 64 * KIB;
+
+/// Maximum number of fragments in one call.
+pub const BATCH_FRAGMENTS_MAX: usize = 16;
+
+/// Longest time that a batch of fragments waits for the previous put to its disk. A sync of a hard disk takes about as
+/// long.
+pub const BATCH_WAIT_MAX: Duration = Duration::from_millis(10);
+
 /// If a disk refuses a fragment for lack of room, the sender becomes careful for this long. It then reserves room on
 /// that disk before every put, even for short fragments.
 pub const ROOM_SHORT_FOR: Duration = Duration::from_secs(10);

@@ -7,11 +7,13 @@ use cairn_fragments::ListedFragment;
 use cairn_types::record::record;
 use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, Geometry, GroupId, Label};
 
+use crate::error::{StorageError, StorageErrorRecord};
 use crate::service::{DiskStatus, GroupDigest, Traffic};
 
 pub(crate) const RESERVE: &str = "storage/reserve";
 pub(crate) const RELEASE: &str = "storage/release";
 pub(crate) const PUT: &str = "storage/put";
+pub(crate) const PUT_BATCH: &str = "storage/put-batch";
 pub(crate) const READ: &str = "storage/read";
 pub(crate) const CONTAINS: &str = "storage/contains";
 pub(crate) const VERIFY: &str = "storage/verify";
@@ -68,6 +70,60 @@ record! {
         /// Digests of the cells, 16 bytes each.
         10 => pub digests: Bytes,
         11 => pub traffic: Traffic,
+    }
+}
+
+record! {
+    pub struct PutAnswer {
+        /// Whether the node takes a [`PutBatchCall`]. Older releases leave the field out.
+        2 => pub takes_batches: bool,
+    }
+}
+
+record! {
+    /// Stores several fragments, each by itself. The payload of the message holds their cells in the same order.
+    pub struct PutBatchCall {
+        1 => pub puts: Vec<BatchedPut>,
+    }
+}
+
+record! {
+    pub struct BatchedPut {
+        1 => pub call: PutCall,
+        /// Length of the fragment's cells.
+        2 => pub bytes: u64,
+    }
+}
+
+record! {
+    pub struct PutBatchAnswer {
+        /// One outcome for each fragment, in the order of the call.
+        1 => pub outcomes: Vec<PutOutcome>,
+    }
+}
+
+record! {
+    pub struct PutOutcome {
+        /// Whether the fragment is durable.
+        1 => pub is_stored: bool,
+        /// The reason, if it is not.
+        2 => pub error: Option<StorageErrorRecord>,
+    }
+}
+
+impl PutOutcome {
+    pub(crate) fn of(result: Result<(), StorageError>) -> Self {
+        Self { is_stored: result.is_ok(), error: result.err().as_ref().map(StorageErrorRecord::of), ..Self::default() }
+    }
+}
+
+impl PutBatchAnswer {
+    /// Returns the outcome of the fragment at `place` in the call. Without one, the outcome is unknown.
+    pub(crate) fn outcome(&self, place: usize) -> Result<(), StorageError> {
+        match self.outcomes.get(place) {
+            Some(PutOutcome { is_stored: true, .. }) => Ok(()),
+            other => Err(other.and_then(|outcome| outcome.error.clone()?.into_error()).unwrap_or(StorageError::Lost)),
+        }
     }
 }
 

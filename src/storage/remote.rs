@@ -8,13 +8,13 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_fragments::ListedFragment;
 use cairn_rpc::{CallClass, Message, Method, Peer, Transport};
-use cairn_runtime::{Context, Instant, OnExit};
+use cairn_runtime::{Context, Instant, OnExit, trace};
 use cairn_types::record::{FieldError, Record};
 use cairn_types::{DiskId, Epoch, FragmentId, GroupId};
 use parking_lot::Mutex;
 
 use crate::error::{StorageError, from_call};
-use crate::limits::{RELEASE_WAIT_MAX, ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX};
+use crate::limits::{BATCHED_FRAGMENT_BYTES_MAX, RELEASE_WAIT_MAX, ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX};
 use crate::messages::{
     CONTAINS, CellsAnswer, ContainsAnswer, DELETE, FragmentsCall, LIST, ListAnswer, ListCall, NO_PROMISE, PUT, PutCall,
     RAISE_EPOCHS, READ, RELEASE, RESERVE, RaiseEpochsCall, ReadCall, ReleaseCall, ReserveAnswer, ReserveCall, STATUS,
@@ -22,8 +22,9 @@ use crate::messages::{
 };
 use crate::service::{
     Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells, Reservation,
-    RoomGuard,
+    RoomGuard, Traffic,
 };
+use crate::short_puts::ShortPuts;
 
 pub struct RemoteStorage {
     context: Context,
@@ -32,12 +33,14 @@ pub struct RemoteStorage {
     /// Disks that recently had no room (memory) for a fragment that came without a reservation. Until the given
     /// `Instant`, the client reserves room before every put to such a disk.
     short_of_room: Mutex<BTreeMap<DiskId, Instant>>,
+    short_puts: Arc<ShortPuts>,
 }
 
 impl RemoteStorage {
     /// Creates a client. The storage node listens at `peer`.
     pub fn new(context: Context, transport: Arc<dyn Transport>, peer: Peer) -> Self {
-        Self { context, transport, peer, short_of_room: Mutex::default() }
+        let short_puts = ShortPuts::new(context.clone(), Arc::clone(&transport), peer.clone());
+        Self { context, transport, peer, short_of_room: Mutex::default(), short_puts }
     }
 
     async fn call<A: Record>(
@@ -102,7 +105,7 @@ impl RemoteStorage {
         fragment: PutFragment,
         deadline: Instant,
     ) -> Result<(), StorageError> {
-        let head = PutCall {
+        let call = PutCall {
             disk,
             number,
             label: fragment.label,
@@ -116,7 +119,12 @@ impl RemoteStorage {
             traffic: fragment.traffic,
             ..PutCall::default()
         };
-        let message = Message { head: head.encode(), payload: fragment.payload };
+        let is_short = fragment.payload.iter().map(Bytes::len).sum::<usize>() as u64 <= BATCHED_FRAGMENT_BYTES_MAX;
+        // A traced put gets a call of its own, so that the node's spans join its trace.
+        if is_short && number == NO_PROMISE && call.traffic == Traffic::Client && trace::current().is_none() {
+            return self.short_puts.put(call, fragment.payload, deadline).await;
+        }
+        let message = Message { head: call.encode(), payload: fragment.payload };
         self.call::<EmptyAnswer>(CallClass::Disk(disk), PUT, message, deadline).await.map(drop)
     }
 
