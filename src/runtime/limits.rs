@@ -45,6 +45,8 @@ pub const KV_BLOB_BYTES_MIN: u64 = 4_096;
 /// When a scan skips a prefix, it steps over up to this many rows before it uses a seek instead. Reading a row costs
 /// about a tenth of a seek.
 pub const KV_STEPS_BEFORE_SEEK: usize = 8;
+/// After stepping has failed to leave a prefix, a scan skips this many prefixes with a seek before it tries steps again.
+pub const KV_SEEKS_BEFORE_STEPS: usize = 16;
 /// When rows are replaced in bulk, this many bytes of new rows are collected in memory, then written as one file.
 pub const KV_REPLACE_FILE_BYTES: usize = 32 * 1024 * 1024;
 
@@ -52,7 +54,7 @@ pub const KV_REPLACE_FILE_BYTES: usize = 32 * 1024 * 1024;
 pub const BUFFER_BYTES_MIN: usize = 64 * 1024;
 /// Largest pooled buffer. Larger ones are deallocated after use.
 pub const BUFFER_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Bytes of idle buffers that one disk keeps for reuse. The buffers serve direct reads, and writes whose data must
+/// Bytes of idle buffers that one disk keeps for reuse. The buffers serve long reads, and writes whose data must
 /// first be copied into aligned memory.
 pub const DISK_POOL_BYTES: usize = 16 * 1024 * 1024;
 

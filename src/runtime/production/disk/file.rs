@@ -13,6 +13,7 @@ use rustix::io::{Errno, ReadWriteFlags};
 use super::{Inner, direct};
 use crate::buffers::scratch;
 use crate::disk::{File, ReadMode, SECTOR_BYTES};
+use crate::limits::BUFFER_BYTES_MIN;
 
 #[derive(Clone)]
 pub(super) struct RealFile(Arc<Handles>);
@@ -115,11 +116,23 @@ impl Handles {
 
     fn read_cached(&self, offset: u64, len: usize) -> io::Result<Bytes> {
         self.check_end(offset, len)?;
-        let mut buffer = scratch(len);
-        if direct::read_full(&self.cached, &mut buffer, offset)? < len {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+        let read = self.read_into_new(len, |buffer| direct::read_full(&self.cached, buffer, offset))?;
+        read.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+    }
+
+    /// Lets `read` fill a new buffer of `len` bytes. Returns `None` if `read` reports fewer bytes.
+    fn read_into_new<E>(
+        &self,
+        len: usize,
+        read: impl FnOnce(&mut [u8]) -> Result<usize, E>,
+    ) -> Result<Option<Bytes>, E> {
+        if len < BUFFER_BYTES_MIN {
+            let mut buffer = scratch(len);
+            return Ok((read(&mut buffer)? == len).then(|| buffer.into()));
         }
-        Ok(buffer.into())
+        // A pooled buffer need not be zeroed.
+        let mut buffer = self.disk.pool.take(len);
+        Ok((read(&mut buffer.as_mut()[..len])? == len).then(|| buffer.freeze(len)))
     }
 
     fn read_direct(&self, offset: u64, len: usize) -> io::Result<Bytes> {
@@ -165,14 +178,15 @@ impl File for RealFile {
     }
 
     fn try_read_at(&self, offset: u64, len: usize) -> io::Result<Option<Bytes>> {
-        let mut buffer = scratch(len);
-        let slices = &mut [IoSliceMut::new(&mut buffer)];
-        match rustix::io::preadv2(&self.0.cached, slices, offset, ReadWriteFlags::NOWAIT) {
+        let read = |buffer: &mut [u8]| {
+            rustix::io::preadv2(&self.0.cached, &mut [IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT)
+        };
+        match self.0.read_into_new(len, read) {
             // Either only part of the range is cached, or the file ends within it. A blocking read will find out which.
-            Ok(count) if count < len => Ok(None),
-            Ok(_) => {
+            Ok(None) => Ok(None),
+            Ok(bytes) => {
                 self.0.disk.counters.read_bytes.increment(len as u64);
-                Ok(Some(buffer.into()))
+                Ok(bytes)
             }
             Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS | Errno::INTR) => Ok(None),
             Err(error) => Err(error.into()),

@@ -10,7 +10,7 @@ use rocksdb::{DB, DBRawIterator, ReadOptions, Snapshot};
 
 use super::{cached_only, cached_read, io_error};
 use crate::kv::{CachedRead, KvRead, KvRow, KvScan};
-use crate::limits::KV_STEPS_BEFORE_SEEK;
+use crate::limits::{KV_SEEKS_BEFORE_STEPS, KV_STEPS_BEFORE_SEEK};
 
 pub(super) struct View {
     // Must stay before `_db`, because fields are dropped in the order of their declaration.
@@ -40,7 +40,7 @@ impl View {
         } else {
             iterator.seek_to_first();
         }
-        Box::new(Rows { iterator, is_back, is_over: false })
+        Box::new(Rows { iterator, is_back, is_over: false, seeks_in_a_row: 0 })
     }
 }
 
@@ -68,6 +68,8 @@ struct Rows<'a> {
     iterator: DBRawIterator<'a>,
     is_back: bool,
     is_over: bool,
+    /// Number of the latest prefixes that were too long to step over.
+    seeks_in_a_row: usize,
 }
 
 impl Iterator for Rows<'_> {
@@ -100,12 +102,20 @@ impl Rows<'_> {
 impl KvScan for Rows<'_> {
     /// If skipping fails, the next call of `next` returns the error.
     fn skip_prefix(&mut self, prefix: &[u8]) {
-        for _ in 0..KV_STEPS_BEFORE_SEEK {
-            if !self.iterator.key().is_some_and(|key| key.starts_with(prefix)) {
-                return;
+        let is_within = |rows: &Self| rows.iterator.key().is_some_and(|key| key.starts_with(prefix));
+        // Neighbouring prefixes tend to be alike. So after a seek, stepping is tried only now and then.
+        let steps = if self.seeks_in_a_row.is_multiple_of(KV_SEEKS_BEFORE_STEPS) { KV_STEPS_BEFORE_SEEK } else { 0 };
+        for _ in 0..steps {
+            if !is_within(self) {
+                break;
             }
             self.step();
         }
+        if !is_within(self) {
+            self.seeks_in_a_row = 0;
+            return;
+        }
+        self.seeks_in_a_row += 1;
         if self.is_back {
             // Go to the last key below `prefix`. `seek_for_prev` may stop at `prefix` itself, which is skipped too.
             self.iterator.seek_for_prev(prefix);
