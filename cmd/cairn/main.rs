@@ -16,8 +16,7 @@ mod s3_endpoint;
 
 use std::process::ExitCode;
 
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+use cairn_allocator as _;
 
 fn main() -> ExitCode {
     cairn_dropin::run().unwrap_or_else(|| cairn_process::exit_code("cairn", cli::run()))

@@ -4,7 +4,8 @@
 use std::fmt;
 
 use bytes::Bytes;
-use xxhash_rust::xxh3::{Xxh3, xxh3_128_with_seed};
+// Unlike xxhash-rust, this crate chooses AVX2 at run time.
+use twox_hash::XxHash3_128;
 
 use crate::record::{Field, FieldError, Reader, Writer};
 
@@ -13,7 +14,7 @@ pub struct Digest128(pub u128);
 
 impl Digest128 {
     pub fn of(seed: u64, bytes: &[u8]) -> Self {
-        Self(xxh3_128_with_seed(bytes, seed))
+        Self(XxHash3_128::oneshot_with_seed(seed, bytes))
     }
 
     /// Returns the digest as it is stored.
@@ -50,19 +51,19 @@ impl Field for Digest128 {
 }
 
 /// Computes a digest over bytes that arrive in pieces.
-pub struct DigestBuilder(Box<Xxh3>);
+pub struct DigestBuilder(Box<XxHash3_128>);
 
 impl DigestBuilder {
     pub fn new(seed: u64) -> Self {
-        Self(Box::new(Xxh3::with_seed(seed)))
+        Self(Box::new(XxHash3_128::with_seed(seed)))
     }
 
     pub fn update(&mut self, bytes: &[u8]) {
-        self.0.update(bytes);
+        self.0.write(bytes);
     }
 
     pub fn finish(self) -> Digest128 {
-        Digest128(self.0.digest128())
+        Digest128(self.0.finish_128())
     }
 }
 
@@ -132,6 +133,23 @@ mod tests {
         builder.update(b"hello ");
         builder.update(b"world");
         assert_eq!(builder.finish(), Digest128::of(7, b"hello world"));
+    }
+
+    /// Older releases have stored digests from xxhash-rust. XXH3 changes its method at 16, 128, 240 and 1,024 bytes.
+    #[test]
+    fn digests_of_all_lengths_equal_those_of_another_implementation() {
+        let bytes: Vec<u8> = (0..300_000_u32).map(|place| (place.wrapping_mul(2_654_435_761) >> 13) as u8).collect();
+        for len in (0..2_200).chain([4_096, 65_535, 65_536, 65_537, bytes.len()]) {
+            for seed in [0, 1, 0x9e37_79b9_7f4a_7c15, u64::MAX] {
+                let stored = Digest128(xxhash_rust::xxh3::xxh3_128_with_seed(&bytes[..len], seed));
+                assert_eq!(Digest128::of(seed, &bytes[..len]), stored, "{len} bytes");
+                for step in [1, 63, 64, 256, 257, 1_024, 65_536] {
+                    let mut builder = DigestBuilder::new(seed);
+                    bytes[..len].chunks(step).for_each(|piece| builder.update(piece));
+                    assert_eq!(builder.finish(), stored, "{len} bytes in pieces of {step}");
+                }
+            }
+        }
     }
 
     #[test]

@@ -40,7 +40,8 @@ pub async fn serve_connection<F, B>(
     let gate = Gate::new(stream, Arc::clone(&shared), clock, limits);
     let service = service_fn(move |request| {
         let continuing = expects_continue_without_body(&request).then(|| Arc::clone(&shared));
-        let answer = handler(Arc::clone(&shared), request);
+        // Boxed, because the future has several KiB, and would be copied each time that it moves.
+        let answer = Box::pin(handler(Arc::clone(&shared), request));
         async move {
             if let Some(shared) = continuing {
                 shared.owe_continue();

@@ -3,11 +3,11 @@
 use cairn_types::s3::ChecksumAlgorithm;
 use crc_fast::CrcAlgorithm;
 use sha1::{Digest, Sha1};
-use sha2::{Sha256, Sha512};
+use sha2::Sha512;
 use xxhash_rust::xxh3::Xxh3;
 use xxhash_rust::xxh64::Xxh64;
 
-use super::ChecksumValue;
+use super::{BodySha256, ChecksumValue};
 
 pub struct ChecksumHasher {
     algorithm: ChecksumAlgorithm,
@@ -17,7 +17,7 @@ pub struct ChecksumHasher {
 enum State {
     Crc(crc_fast::Digest),
     Sha1(Sha1),
-    Sha256(Sha256),
+    Sha256(BodySha256),
     Sha512(Sha512),
     Md5(md5::Md5),
     XxHash64(Xxh64),
@@ -29,7 +29,7 @@ impl ChecksumHasher {
     pub fn new(algorithm: ChecksumAlgorithm) -> Self {
         let state = match algorithm {
             ChecksumAlgorithm::Sha1 => State::Sha1(Sha1::new()),
-            ChecksumAlgorithm::Sha256 => State::Sha256(Sha256::new()),
+            ChecksumAlgorithm::Sha256 => State::Sha256(BodySha256::new()),
             ChecksumAlgorithm::Sha512 => State::Sha512(Sha512::new()),
             ChecksumAlgorithm::Md5 => State::Md5(md5::Md5::new()),
             ChecksumAlgorithm::XxHash64 => State::XxHash64(Xxh64::new(0)),
@@ -65,7 +65,7 @@ impl ChecksumHasher {
         let value = match self.state {
             State::Crc(digest) => return ChecksumValue::from_number(self.algorithm, digest.finalize()),
             State::Sha1(digest) => ChecksumValue::from_bytes(self.algorithm, &digest.finalize()),
-            State::Sha256(digest) => ChecksumValue::from_bytes(self.algorithm, &digest.finalize()),
+            State::Sha256(digest) => ChecksumValue::from_bytes(self.algorithm, &digest.finish()),
             State::Sha512(digest) => ChecksumValue::from_bytes(self.algorithm, &digest.finalize()),
             State::Md5(digest) => ChecksumValue::from_bytes(self.algorithm, &digest.finalize()),
             State::XxHash64(digest) => ChecksumValue::from_bytes(self.algorithm, &digest.digest().to_be_bytes()),

@@ -18,6 +18,7 @@ mod choice;
 mod hasher;
 mod md5;
 mod object_checksum;
+mod sha256;
 mod value;
 
 pub use self::md5::{Md5, Md5Digest, multipart_etag};
@@ -27,4 +28,5 @@ pub(crate) use choice::{parse_checksum_algorithm, parse_checksum_type};
 pub use hasher::ChecksumHasher;
 pub use md5::ContentMd5;
 pub use object_checksum::{ExpectedChecksum, ObjectChecksum, PartChecksum};
+pub(crate) use sha256::BodySha256;
 pub use value::ChecksumValue;

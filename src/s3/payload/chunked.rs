@@ -3,11 +3,11 @@
 //! sent after the data, such as a checksum.
 
 use bytes::{Buf, Bytes};
-use sha2::{Digest, Sha256};
 
 use super::decoder::Tally;
 use super::trailers::TrailerText;
 use crate::auth::{ChunkChain, equal_in_constant_time};
+use crate::checksum::BodySha256;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{CHUNK_BYTES_MIN, CHUNK_HEADER_BYTES_MAX, PUT_BYTES_MAX};
 
@@ -43,7 +43,7 @@ struct Chunk {
     left: u64,
     signature: String,
     /// `None` for unsigned chunks.
-    hasher: Option<Sha256>,
+    hasher: Option<BodySha256>,
 }
 
 /// The part of a line end (`\r\n`) that has arrived so far.
@@ -144,7 +144,7 @@ impl ChunkedDecoder {
             return Err(incomplete());
         }
         self.previous_size = Some(header.size);
-        let hasher = self.chain.as_ref().map(|_| Sha256::new());
+        let hasher = self.chain.as_ref().map(|_| BodySha256::new());
         self.state = State::Data(Chunk { left: header.size, signature: header.signature, hasher });
         if header.size == 0 { self.end_chunk(tally) } else { Ok(()) }
     }
@@ -173,7 +173,7 @@ impl Chunk {
 
     fn verify(self, chain: Option<&mut ChunkChain>) -> Result<(), S3Error> {
         let (Some(chain), Some(hasher)) = (chain, self.hasher) else { return Ok(()) };
-        let expected = chain.sign_chunk(&hasher.finalize().into());
+        let expected = chain.sign_chunk(&hasher.finish());
         if equal_in_constant_time(expected.as_bytes(), self.signature.as_bytes()) {
             return Ok(());
         }

@@ -3,13 +3,12 @@
 
 use bytes::Bytes;
 use cairn_types::s3::ChecksumAlgorithm;
-use sha2::{Digest, Sha256};
 
 use super::chunked::{ChunkedDecoder, ChunkedEnd};
 use super::plan::{ChecksumPlan, too_large};
 use super::{BodyProof, PayloadPlan};
 use crate::auth::equal_in_constant_time;
-use crate::checksum::{BodyChecksum, ChecksumHasher, ChecksumValue};
+use crate::checksum::{BodyChecksum, BodySha256, ChecksumHasher, ChecksumValue};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::PUT_BYTES_MAX;
 
@@ -162,7 +161,7 @@ fn finish_chunked(tally: Tally, plan: ChecksumPlan, mut end: ChunkedEnd) -> Resu
 pub(super) struct Tally {
     pub(super) len: u64,
     /// Computes the SHA-256 of the whole body, if the request's signature covers that hash.
-    proof: Option<Sha256>,
+    proof: Option<BodySha256>,
     checksum: Option<ChecksumHasher>,
     /// Whether the result of `proof` also serves as the checksum. `checksum` is then `None`.
     proof_is_checksum: bool,
@@ -186,7 +185,7 @@ impl Tally {
         let proof_is_checksum = whole_sha256 && algorithm == Some(ChecksumAlgorithm::Sha256);
         Self {
             len: 0,
-            proof: whole_sha256.then(Sha256::new),
+            proof: whole_sha256.then(BodySha256::new),
             checksum: algorithm.filter(|_| !proof_is_checksum).map(ChecksumHasher::new),
             proof_is_checksum,
         }
@@ -203,7 +202,7 @@ impl Tally {
     }
 
     pub(super) fn finish(self) -> PayloadDigests {
-        let sha256: Option<[u8; 32]> = self.proof.map(|hasher| hasher.finalize().into());
+        let sha256: Option<[u8; 32]> = self.proof.map(|hasher| hasher.finish());
         let own = self.checksum.map(ChecksumHasher::finish);
         let shared = sha256.filter(|_| self.proof_is_checksum);
         let shared = shared.and_then(|hash| ChecksumValue::from_bytes(ChecksumAlgorithm::Sha256, &hash));

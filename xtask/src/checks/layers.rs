@@ -25,6 +25,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("cairn-select", 0),
     ("cairn-images", 0),
     ("cairn-boxed", 0),
+    ("cairn-allocator", 1),
     ("cairn-runtime", 1),
     ("cairn-journal", 2),
     ("cairn-fragments", 2),
