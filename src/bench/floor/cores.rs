@@ -44,6 +44,14 @@ pub(super) fn sha256(time: Duration) -> f64 {
     })
 }
 
+/// Measures the SHA-256 throughput of `ring` in GB/s. Its assembly also serves processors without SHA instructions.
+pub(super) fn sha256_of_ring(time: Duration) -> f64 {
+    let data = Random::new(1).bytes(BUFFER_BYTES);
+    rate(time, data.len(), || {
+        black_box(ring::digest::digest(&ring::digest::SHA256, black_box(&data)));
+    })
+}
+
 /// Measures Reed–Solomon 4+2 encoding throughput, in GB of input per second.
 pub(super) fn reed_solomon(time: Duration) -> Result<f64> {
     let codec = cairn_erasure::codec(Geometry::new(4, 2)?);

@@ -17,6 +17,7 @@ use super::{cores, sockets};
 pub(crate) struct CpuCosts {
     /// MD5 of one stream or of several side by side, whichever is cheaper.
     md5_per_byte: f64,
+    /// SHA-256 by the cheaper of two libraries.
     sha256_per_byte: f64,
     /// Reed–Solomon in geometry 4+2, counted in bytes of input.
     reed_solomon_per_byte: f64,
@@ -41,7 +42,7 @@ pub(crate) fn measure_cpu_costs(directory: &Path, time: Duration) -> Result<CpuC
     let stream = sockets::stream(time)?;
     Ok(CpuCosts {
         md5_per_byte: per_byte(|| Ok(cores::md5(time)))?.min(per_byte(|| Ok(cores::md5_lanes(time)))?),
-        sha256_per_byte: per_byte(|| Ok(cores::sha256(time)))?,
+        sha256_per_byte: per_byte(|| Ok(cores::sha256(time)))?.min(per_byte(|| Ok(cores::sha256_of_ring(time)))?),
         reed_solomon_per_byte: per_byte(|| cores::reed_solomon(time))?,
         aes_gcm_per_byte: per_byte(|| Ok(cores::aes_gcm(time)))?,
         send_per_byte: stream.send_per_byte,
