@@ -62,7 +62,7 @@ pub const SMALL_CALL_BYTES_MAX: u64 = 4 << 10;
 /// Shorter payloads would gain nothing, because the journal copies them anyway.
 pub const ALIGNED_PAYLOAD_BYTES_MIN: usize = 64 << 10;
 
-/// Length of one aligned buffer. It is large enough for the cells of one read window (up to 1 MiB of an object), and
+/// Length of one aligned buffer. It is large enough for the cells that one disk sends for a read window, and
 /// small enough that a partly filled last buffer wastes little memory.
 pub const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 

@@ -79,6 +79,11 @@ impl GrpcTransport {
         work(clients.by_peer.entry(peer.clone()).or_insert_with(|| self.client(peer)))
     }
 
+    #[cfg(test)]
+    pub(super) fn has_open_stream(&self, peer: &Peer) -> bool {
+        self.with_client(peer, |client| client.shared.as_ref().is_some_and(|(stream, _)| stream.is_open()))
+    }
+
     fn client(&self, peer: &Peer) -> Client {
         let certificate = Arc::new(Mutex::new(None));
         let parts = (self.security.clone(), self.context.clone(), peer.clone(), Arc::clone(&certificate));

@@ -104,7 +104,7 @@ async fn accept(clock: Clock, listener: Arc<dyn Listener>) -> (BoxStream, Socket
 }
 
 /// Wraps a connection in the traits that tonic needs.
-struct Accepted {
+pub(super) struct Accepted {
     stream: BoxStream,
     caller: Caller,
     /// Bytes that have arrived after the last check of the caller.
@@ -114,7 +114,7 @@ struct Accepted {
 }
 
 impl Accepted {
-    fn new(stream: BoxStream, caller: Caller) -> Self {
+    pub(super) fn new(stream: BoxStream, caller: Caller) -> Self {
         Self { stream, caller, unchecked_bytes: 0, was_trusted: true }
     }
 

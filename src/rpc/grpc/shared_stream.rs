@@ -54,6 +54,11 @@ impl SharedStream {
         Self(shared)
     }
 
+    #[cfg(test)]
+    pub(super) fn is_open(&self) -> bool {
+        matches!(self.0.state.lock().phase, Phase::Open(_))
+    }
+
     pub(super) fn is_closed(&self) -> bool {
         matches!(self.0.state.lock().phase, Phase::Closed)
     }

@@ -4,17 +4,21 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use cairn_runtime::permits::ByteBudget;
+use cairn_runtime::production::ProductionRuntime;
 use cairn_runtime::sim::SimWorld;
 use cairn_runtime::{Context, OnExit};
-use cairn_types::{ErrorKind, HasKind};
+use cairn_tls::Authority;
+use cairn_types::{ErrorKind, HasKind, Role};
 use futures::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::super::server::serve_within;
-use super::support::{SLOW, Server, call, message, transport};
+use super::support::{SLOW, Scripted, Server, call, message, transport};
 use crate::limits::{HEAD_BYTES_MAX, PAYLOAD_BYTES_MAX};
-use crate::{CallError, Message};
+use crate::test_security::security;
+use crate::{CallError, HttpTransport, Message, Router, serve_http};
 
 /// Sends `head` verbatim as an HTTP request, and returns the status line and headers of the response.
 async fn raw(server: &Server, head: &str) -> String {
@@ -108,4 +112,27 @@ fn calls_that_exceed_the_memory_budget_wait_and_are_all_answered() {
         call(&transport, narrow, "script/echo", message(1, &[])).await.expect("small calls bypass the budget");
         drop(held);
     });
+}
+
+#[test]
+fn a_refused_call_learns_the_reason_however_long_it_is() {
+    let runtime = ProductionRuntime::new(2).unwrap();
+    let context = runtime.context();
+    runtime.block_on(async {
+        let authority = Authority::generate().unwrap();
+        let listener = context.net.listen(([127, 0, 0, 1], 0).into()).await.unwrap();
+        let address = listener.local_address().unwrap();
+        let router =
+            Router::new(security(&context, &authority, Role::Storage)).with("script", Arc::<Scripted>::default());
+        context.tasks.spawn("serve", OnExit::Ignore, serve_http(context.clone(), listener, router));
+        let transport = HttpTransport::new(context.clone(), security(&context, &authority, Role::Gateway));
+        // The longest payload exceeds the buffers of both kernels, so the server closes while the client still sends.
+        for len in [0, 100, 100_000, 40 << 20] {
+            let sent = Message { head: Bytes::new(), payload: vec![vec![0; len].into()] };
+            let refused = call(&transport, address, "script/forbidden", sent).await.unwrap_err();
+            assert_eq!(refused.kind(), ErrorKind::Denied, "{len} bytes: {refused}");
+            call(&transport, address, "script/echo", message(1, &[])).await.unwrap();
+        }
+    });
+    runtime.shutdown(SLOW);
 }

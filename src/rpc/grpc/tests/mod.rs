@@ -1,6 +1,8 @@
 //! Tests of gRPC calls over real TCP on this machine. The calls cannot be simulated, because tonic and h2 have clocks
 //! of their own.
 
+mod shared_stream;
+
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
