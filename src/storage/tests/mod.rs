@@ -1,5 +1,7 @@
 //! A storage node in simulation, called directly and over the simulated network.
 
+mod batches;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
