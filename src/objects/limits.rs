@@ -142,12 +142,19 @@ pub const APPEND_TRIES_MAX: usize = 4;
 /// Size of a *window*: the bytes of a body that a read fetches from the disks in one step.
 pub const WINDOW_BYTES: u64 = MIB;
 
+/// Size of a window of a read that fetches ahead. It halves the calls to storage nodes. Larger windows saved no more
+/// processor time.
+pub const WIDE_WINDOW_BYTES: u64 = 2 * MIB;
+
+/// Maximum number of stripes in a window. The cells of one fragment then fit into one buffer of the receiver.
+pub const WINDOW_STRIPES_MAX: u64 = 16;
+
 /// Bytes of a window while the memory for downloads is used up. Every connection may hold one such window.
 pub const NARROW_WINDOW_BYTES: u64 = 128 * KIB;
 
 /// Number of windows that a read fetches ahead while memory is free. Without free memory, a window is fetched only when
 /// the client asks for it.
-pub const WINDOWS_AHEAD: usize = 3;
+pub const WINDOWS_AHEAD: usize = 2;
 
 /// Time limit for reading cells of one fragment.
 pub const FRAGMENT_READ_MAX: Duration = Duration::from_secs(10);
@@ -155,6 +162,10 @@ pub const FRAGMENT_READ_MAX: Duration = Duration::from_secs(10);
 /// Minimum delay before a slow read is *hedged*: other fragments are read too, to compute the late data from them. With
 /// a shorter delay, the extra reads cost more than they save.
 pub const HEDGE_MIN: Duration = Duration::from_millis(10);
+
+/// A read is hedged when it takes this many times the usual 95th percentile. At the percentile itself, a fifth of all
+/// windows in 4 + 2 would be hedged although no disk is slow.
+pub const HEDGE_FACTOR: u32 = 2;
 
 /// How long a slow read is allowed to continue after other disks have already supplied the data. Long enough for a busy
 /// disk to answer, and short enough that a hanging disk does not collect many such reads.

@@ -1,4 +1,4 @@
-//! Streams the bytes of a body to the client. They are fetched in *windows* of about 1 MiB.
+//! Streams the bytes of a body to the client. They are fetched in *windows* of 1 or 2 MiB.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use futures::{Stream, TryFutureExt};
 
 use super::decryptor::{Decryptor, Piece};
 use super::fetch::fetch;
-use super::walk::{Walk, Window, run_in_task};
+use super::walk::{Walk, Width, Window, run_in_task};
 use crate::error::StreamError;
-use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES, WINDOWS_AHEAD};
+use crate::limits::{NARROW_WINDOW_BYTES, WIDE_WINDOW_BYTES, WINDOW_BYTES, WINDOWS_AHEAD};
 use crate::objects::Core;
 
 /// The bytes of a range of one version. Each piece is at most one cell (64 KiB) long and is not copied. The stream ends
@@ -51,13 +51,16 @@ impl BodyStream {
         // for further clients, which get one window each. If there is no memory even for one window, the stream uses
         // small windows, which are not counted in the budget.
         let reads_ahead = length > WINDOW_BYTES && core.read_budget.free_bytes() > core.settings.readahead_bytes() / 2;
-        let windows = if reads_ahead { WINDOWS_AHEAD } else { 1 };
+        let (width, windows, bytes_max) = match reads_ahead {
+            true => (Width::Wide, WINDOWS_AHEAD, WINDOWS_AHEAD as u64 * WIDE_WINDOW_BYTES),
+            false => (Width::Normal, 1, WINDOW_BYTES),
+        };
         let needs_memory = length > NARROW_WINDOW_BYTES;
         // A read from a tier takes nothing from the budget, so that a tier that hangs slows no other read.
         let may_reserve = needs_memory && !walk.begins_on_tier();
-        let memory =
-            may_reserve.then(|| core.read_budget.try_take(length.min(windows as u64 * WINDOW_BYTES))).flatten();
-        let (walk, ahead) = if needs_memory && memory.is_none() { (walk.narrow(), 1) } else { (walk, windows) };
+        let memory = may_reserve.then(|| core.read_budget.try_take(length.min(bytes_max))).flatten();
+        let (width, ahead) = if needs_memory && memory.is_none() { (Width::Narrow, 1) } else { (width, windows) };
+        let walk = walk.with_width(width);
         let version = walk.version();
         let windows = stream::try_unfold(walk, |mut walk| async move {
             let window = walk.next().await?;

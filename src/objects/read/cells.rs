@@ -1,4 +1,4 @@
-//! Tracks the cells of one window (a piece of a blob, up to about 1 MiB, that is read in one step): which cells are
+//! Tracks the cells of one window (a piece of a blob, up to 2 MiB, that is read in one step): which cells are
 //! wanted, which have arrived, and which can be computed.
 
 use std::collections::BTreeMap;

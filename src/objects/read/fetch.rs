@@ -1,4 +1,4 @@
-//! Fetches the cells of one window (up to about 1 MiB of a blob) from the disks. The version's *manifest* says which
+//! Fetches the cells of one window (up to 2 MiB of a blob) from the disks. The version's *manifest* says which
 //! blobs form its body, and which of their fragments are known to be missing.
 //!
 //! While data moves to another disk, several disks may have the same fragment. They are asked one after the other. If
@@ -22,7 +22,7 @@ use futures::stream::FuturesUnordered;
 
 use super::cells::{Stripes, WindowCells};
 use super::lost::Suspect;
-use super::walk::{BlobWindow, VersionReader, Walk, Window, window_of};
+use super::walk::{BlobWindow, VersionReader, Walk, Width, Window, window_of};
 use crate::error::StreamError;
 use crate::limits::{FRAGMENT_READ_MAX, SURPLUS_READ_MAX};
 use crate::objects::Core;
@@ -391,7 +391,7 @@ impl<'a> BlobReader<'a> {
         if self.position == self.stretch.length {
             return Ok(None);
         }
-        let window = window_of(&self.stretch, self.position..self.stretch.length)?;
+        let window = window_of(&self.stretch, self.position..self.stretch.length, Width::Normal)?;
         let Window::Blob(window) = window else { return Err(StreamError::Manifest) };
         self.position += window.len();
         fetch_window(self.core, self.label.clone(), &window).await.map(Some)

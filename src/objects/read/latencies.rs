@@ -6,7 +6,7 @@ use std::time::Duration;
 use cairn_types::DiskId;
 use parking_lot::Mutex;
 
-use crate::limits::{HEDGE_MAX, HEDGE_MIN, LATENCIES_KEPT};
+use crate::limits::{HEDGE_FACTOR, HEDGE_MAX, HEDGE_MIN, LATENCIES_KEPT};
 
 /// Number of reads after which the 95th percentile of a disk is computed again.
 const REFRESH_EVERY: usize = 32;
@@ -44,10 +44,10 @@ impl Latencies {
         }
     }
 
-    /// Returns the time after which a slow read is hedged by asking other disks too. This is the median of the disks'
-    /// 95th-percentile latencies, so one slow disk does not raise it.
+    /// Returns the time after which a slow read is hedged by asking other disks too. It follows the median of the
+    /// disks' 95th-percentile latencies, so one slow disk does not raise it.
     pub(crate) fn hedge_after(&self) -> Duration {
-        self.0.lock().hedge.unwrap_or(HEDGE_MAX).clamp(HEDGE_MIN, HEDGE_MAX)
+        self.0.lock().hedge.map_or(HEDGE_MAX, |usual| usual * HEDGE_FACTOR).clamp(HEDGE_MIN, HEDGE_MAX)
     }
 }
 
@@ -70,7 +70,7 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use super::{DiskId, Duration, HEDGE_MAX, Latencies};
+    use super::{DiskId, Duration, HEDGE_FACTOR, HEDGE_MAX, Latencies};
 
     #[test]
     fn one_slow_disk_does_not_delay_hedging() {
@@ -82,6 +82,6 @@ mod tests {
             }
             latencies.note(DiskId(6), Duration::from_millis(900));
         }
-        assert_eq!(latencies.hedge_after(), Duration::from_millis(20));
+        assert_eq!(latencies.hedge_after(), Duration::from_millis(20) * HEDGE_FACTOR);
     }
 }

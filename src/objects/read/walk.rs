@@ -1,4 +1,4 @@
-//! Splits a range of a body into windows of about 1 MiB, which are fetched one by one. The version's *manifest* says
+//! Splits a range of a body into windows of 1 or 2 MiB, which are fetched one by one. The version's *manifest* says
 //! which blobs hold the bytes. It is read from the shard in sections, called *stretches*.
 
 use std::collections::VecDeque;
@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 
 use super::tier::{TierFailure, TierRange, TierStream};
 use crate::error::StreamError;
-use crate::limits::{NARROW_WINDOW_BYTES, WINDOW_BYTES};
+use crate::limits::{NARROW_WINDOW_BYTES, WIDE_WINDOW_BYTES, WINDOW_BYTES, WINDOW_STRIPES_MAX};
 use crate::objects::Core;
 
 /// A piece of a body that is fetched in one step.
@@ -46,13 +46,24 @@ pub(super) struct BlobWindow {
     pub(super) offset: u64,
 }
 
+/// The size of windows, which depends on the memory that a read has got.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Width {
+    /// Up to [`NARROW_WINDOW_BYTES`].
+    Narrow,
+    /// Up to [`WINDOW_BYTES`].
+    Normal,
+    /// Up to [`WIDE_WINDOW_BYTES`].
+    Wide,
+}
+
 /// Goes through a range of one version's body, window by window.
 pub(super) struct Walk {
     version: Arc<VersionReader>,
     stretches: VecDeque<BodyStretch>,
     position: u64,
     end: u64,
-    is_narrow: bool,
+    width: Width,
     /// Encryption salt for the most recent window from `next`.
     salt: Bytes,
     /// The open request to a tier. Its next byte is the one at `position`.
@@ -94,7 +105,7 @@ impl Walk {
             stretches: stretches.into(),
             position: range.start,
             end: range.end,
-            is_narrow: false,
+            width: Width::Normal,
             salt: Bytes::new(),
             tier: None,
         }
@@ -109,9 +120,8 @@ impl Walk {
         self.stretches.front().is_some_and(|stretch| stretch.tier.is_some())
     }
 
-    /// Limits all windows to [`NARROW_WINDOW_BYTES`].
-    pub(super) fn narrow(self) -> Self {
-        Self { is_narrow: true, ..self }
+    pub(super) fn with_width(self, width: Width) -> Self {
+        Self { width, ..self }
     }
 
     /// Returns the reader of the version's manifest.
@@ -130,9 +140,7 @@ impl Walk {
             self.salt = stretch.encryption_salt.clone();
             let Some(object) = stretch.tier.clone() else {
                 self.tier = None;
-                let end =
-                    if self.is_narrow { (self.position + 1).next_multiple_of(NARROW_WINDOW_BYTES) } else { self.end };
-                break window_of(stretch, self.position..end.min(self.end))?;
+                break window_of(stretch, self.position..self.end, self.width)?;
             };
             let left = stretch.tier_offset + (self.position - stretch.offset)..stretch.tier_offset + stretch.length;
             if let Some(bytes) = Box::pin(self.read_tier(&object, left)).await? {
@@ -206,7 +214,10 @@ impl BlobWindow {
 }
 
 /// Returns the first window of `range`. The range must begin in `stretch`.
-pub(super) fn window_of(stretch: &BodyStretch, range: Range<u64>) -> Result<Window, StreamError> {
+pub(super) fn window_of(stretch: &BodyStretch, mut range: Range<u64>, width: Width) -> Result<Window, StreamError> {
+    if width == Width::Narrow {
+        range.end = range.end.min((range.start + 1).next_multiple_of(NARROW_WINDOW_BYTES));
+    }
     if let Some(bytes) = &stretch.inline {
         let start = usize::try_from(range.start - stretch.offset).map_err(|_| StreamError::Manifest)?;
         let end = bytes.len().min(start.saturating_add((range.end - range.start) as usize));
@@ -216,7 +227,7 @@ pub(super) fn window_of(stretch: &BodyStretch, range: Range<u64>) -> Result<Wind
     for place in &stretch.blobs {
         let blob_end = blob_start.saturating_add(place.length);
         if (blob_start..blob_end).contains(&range.start) {
-            return blob_window(stretch, place, blob_start, range);
+            return blob_window(stretch, place, blob_start, range, width);
         }
         blob_start = blob_end;
     }
@@ -228,11 +239,13 @@ fn blob_window(
     place: &BlobPlace,
     blob_start: u64,
     range: Range<u64>,
+    width: Width,
 ) -> Result<Window, StreamError> {
     let layout = BlobLayout::new(place.geometry, place.length).map_err(|_| StreamError::Manifest)?;
     // Windows end at stripe boundaries, so that a long read asks for every cell only once.
     let stripe = layout.stripe_bytes();
-    let step = stripe.max(WINDOW_BYTES - WINDOW_BYTES % stripe);
+    let bytes_max = if width == Width::Wide { WIDE_WINDOW_BYTES } else { WINDOW_BYTES };
+    let step = stripe * (bytes_max / stripe).clamp(1, WINDOW_STRIPES_MAX);
     let start = range.start - blob_start;
     let end = (start / step + 1) * step;
     let end = end.min(place.length).min(range.end - blob_start);
@@ -330,7 +343,9 @@ where
 mod tests {
     use cairn_types::{BlobId, BlobSequence, Geometry, SessionId};
 
-    use super::{BlobPlace, BodyStretch, Bytes, StreamError, WINDOW_BYTES, Window, window_of};
+    use super::{
+        BlobPlace, BodyStretch, Bytes, StreamError, WIDE_WINDOW_BYTES, WINDOW_BYTES, Width, Window, window_of,
+    };
 
     fn stretch(lengths: &[u64]) -> BodyStretch {
         let place = |(sequence, length): (u64, &u64)| BlobPlace {
@@ -353,21 +368,32 @@ mod tests {
         let end = 100 + stretch.length;
         let mut position = 100;
         while position < end {
-            let Window::Blob(window) = window_of(&stretch, position..end).unwrap() else { panic!("a blob") };
+            let Window::Blob(window) = window_of(&stretch, position..end, Width::Normal).unwrap() else {
+                panic!("a blob")
+            };
             assert_eq!(window.offset, position);
             assert!(window.range.end <= window.place.length);
             assert!(window.range.end - window.range.start <= WINDOW_BYTES);
             position += window.range.end - window.range.start;
         }
         assert_eq!(position, end);
-        assert!(matches!(window_of(&stretch, end..end + 1), Err(StreamError::Manifest)));
+        assert!(matches!(window_of(&stretch, end..end + 1, Width::Normal), Err(StreamError::Manifest)));
+    }
+
+    #[test]
+    fn a_wide_window_takes_at_most_1_mib_of_each_fragment() {
+        for (data, expected) in [(1, WINDOW_BYTES), (2, WIDE_WINDOW_BYTES), (4, WIDE_WINDOW_BYTES)] {
+            let mut stretch = stretch(&[3 << 20]);
+            stretch.blobs[0].geometry = Geometry::new(data, 2).unwrap();
+            assert_eq!(window_of(&stretch, 100..u64::MAX, Width::Wide).unwrap().len(), expected);
+        }
     }
 
     #[test]
     fn a_window_of_inline_bytes_is_a_slice_of_them() {
         let inline = Some(Bytes::from_static(b"hello world"));
         let stretch = BodyStretch { offset: 5, length: 11, inline, ..BodyStretch::default() };
-        let Window::Inline(bytes) = window_of(&stretch, 11..14).unwrap() else { panic!("inline") };
+        let Window::Inline(bytes) = window_of(&stretch, 11..14, Width::Normal).unwrap() else { panic!("inline") };
         assert_eq!(bytes, "wor");
     }
 }
