@@ -37,7 +37,7 @@ use crate::bucket_view::BucketView;
 use crate::checksum::{decrypt_part_state, sealed};
 use crate::error::{ObjectError, StageError};
 use crate::objects::Objects;
-use crate::stage::{BodySeal, StageTarget, Staged};
+use crate::stage::{BodySeal, Md5Need, StageTarget, Staged};
 
 /// The object key that an arrival writes to, and the sender of the arrival.
 #[derive(Clone, Debug)]
@@ -91,6 +91,7 @@ pub struct ArrivingPart {
 
 impl Objects {
     /// Stages `length` bytes for a version that arrives at `key`. Without `seal`, the bytes are stored unchanged.
+    /// The result may have no MD5, because the version brings its ETag along.
     pub fn stage_stored<S, E>(
         &self,
         bucket: &BucketView,
@@ -113,7 +114,7 @@ impl Objects {
             checksum: None,
             seal,
         };
-        self.stage(target, bytes)
+        self.stage_body(target, bytes, self.0.settings.inline_bytes(), Md5Need::None)
     }
 
     /// Creates the arriving version. If the bucket already has the version, merges the arriving tags, ACL and lock into

@@ -121,7 +121,7 @@ impl<'b> Payload<'b> {
         let stream = Decoded::new(raw, plan, Arc::clone(&summary));
         let staged = exchange.gateway.objects().stage(target, stream).await.map_err(CallFailure::from)?;
         if let Some(content_md5) = checks.content_md5 {
-            content_md5.verify(&staged.measured().md5)?;
+            content_md5.verify(&staged.measured().md5())?;
         }
         let summary: &PayloadSummary = summary.get().ok_or(S3ErrorCode::IncompleteBody)?;
         let verified = summary.checksum.map(|value| VerifiedChecksum { value, origin: ChecksumOrigin::Sent });

@@ -212,8 +212,8 @@ impl<'a> Transfer<'a> {
         let sums = Sums {
             size: measured.size,
             checksum: algorithm.map(|_| measured.requested_checksum.unwrap_or(measured.crc64_nvme)),
-            md5: Some(measured.md5),
-            etag: Some(measured.md5.to_hex()),
+            md5: Some(measured.md5()),
+            etag: Some(measured.md5().to_hex()),
             crc64_nvme: measured.crc64_nvme,
             crc64_xz: measured.crc64_xz,
         };

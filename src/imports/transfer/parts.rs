@@ -105,7 +105,7 @@ impl Transfer<'_> {
         {
             return Err(ImportError::damaged(format_args!("checksum of part {number}")));
         }
-        let etag = ETag { kind: ETagKind::Md5, text: staged.measured().md5.to_hex() };
+        let etag = ETag { kind: ETagKind::Md5, text: staged.measured().md5().to_hex() };
         upload.add(number, &staged, BodyFacts { etag, ..facts }).await
     }
 }

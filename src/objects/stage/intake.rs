@@ -190,9 +190,9 @@ impl Encryptor {
     /// Ends the body and returns the last encrypted bytes. Returns `None` if called again.
     fn finish(&mut self) -> Option<Bytes> {
         let (tally, md5) = self.sums.take()?;
-        let mut measured = tally.finish(md5.finish());
+        let mut measured = tally.finish(Some(md5.finish()));
         if self.etag == SealedETag::Opaque {
-            measured.opaque_etag = Some(Md5Digest(self.sealer.cipher().entity_tag(&measured.md5.0)));
+            measured.opaque_etag = Some(Md5Digest(self.sealer.cipher().entity_tag(&measured.md5().0)));
         }
         self.measured = Some(measured);
         self.sealer.finish()

@@ -12,8 +12,8 @@ use crate::checksum::stored_checksum;
 pub struct Measured {
     /// Length in bytes.
     pub size: u64,
-    /// MD5 of the plain bytes. This is the ETag unless `opaque_etag` is set.
-    pub md5: Md5Digest,
+    /// `None` if the body was staged with [`Md5Need::None`].
+    pub(super) md5: Option<Md5Digest>,
     /// An ETag that does not reveal the MD5. Some encrypted bodies need one.
     pub opaque_etag: Option<Md5Digest>,
     pub crc64_xz: u64,
@@ -30,11 +30,24 @@ pub struct VerifiedChecksum {
     pub origin: ChecksumOrigin,
 }
 
+/// Whether the MD5 of a body is needed. It costs more than all other checksums together.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Md5Need {
+    Needed,
+    /// The body brings its ETag along, as a replica does.
+    None,
+}
+
 impl Measured {
+    /// Returns the MD5 of the plain bytes. This is the ETag unless `opaque_etag` is set.
+    pub fn md5(&self) -> Md5Digest {
+        self.md5.expect("only a body that brings its ETag along is staged without an MD5")
+    }
+
     pub fn etag(&self) -> ETag {
         match self.opaque_etag {
             Some(opaque) => ETag { kind: ETagKind::Opaque, text: opaque.to_hex() },
-            None => ETag { kind: ETagKind::Md5, text: self.md5.to_hex() },
+            None => ETag { kind: ETagKind::Md5, text: self.md5().to_hex() },
         }
     }
 
@@ -106,7 +119,7 @@ impl Tally {
         }
     }
 
-    pub(super) fn finish(self, md5: Md5Digest) -> Measured {
+    pub(super) fn finish(self, md5: Option<Md5Digest>) -> Measured {
         Measured {
             size: self.size,
             md5,
@@ -122,7 +135,7 @@ impl Tally {
 pub(super) fn measure_whole(bytes: &[u8], requested_checksum: Option<ChecksumAlgorithm>) -> Measured {
     let mut tally = Tally::new(requested_checksum);
     tally.update(bytes);
-    tally.finish(Md5Digest::of(bytes))
+    tally.finish(Some(Md5Digest::of(bytes)))
 }
 
 #[cfg(test)]

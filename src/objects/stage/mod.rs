@@ -34,6 +34,7 @@ mod turns;
 mod writer;
 
 pub(crate) use hashers::Hashers;
+pub(crate) use measured::Md5Need;
 #[cfg(test)]
 pub(crate) use measured::measure;
 pub use measured::{Measured, VerifiedChecksum};
@@ -115,11 +116,25 @@ impl Objects {
 
     /// Works like [`Objects::stage`], but with another limit for inline bodies: only a body of up to `inline_bytes`
     /// stays in memory. Longer ones go to the disks.
-    pub async fn stage_with_inline_limit<S, E>(
+    pub fn stage_with_inline_limit<S, E>(
         &self,
         target: StageTarget,
         body: S,
         inline_bytes: u64,
+    ) -> impl Future<Output = Result<Staged, StageError<E>>>
+    where
+        S: Stream<Item = Result<Bytes, E>> + Send,
+        E: Error + Send + 'static,
+    {
+        self.stage_body(target, body, inline_bytes, Md5Need::Needed)
+    }
+
+    pub(crate) async fn stage_body<S, E>(
+        &self,
+        target: StageTarget,
+        body: S,
+        inline_bytes: u64,
+        md5: Md5Need,
     ) -> Result<Staged, StageError<E>>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
@@ -137,7 +152,7 @@ impl Objects {
             return Ok(Staged::inline(measured, bytes).sealed(checksums));
         }
         // Boxed, so that the `Future` for a small body does not reserve space for the state of a large body.
-        let staged = Box::pin(RunStager::new(Arc::clone(&self.0), &target).take(intake)).await?;
+        let staged = Box::pin(RunStager::new(Arc::clone(&self.0), &target, md5).take(intake)).await?;
         Ok(staged.sealed(checksums))
     }
 
@@ -167,7 +182,7 @@ impl Objects {
         let mut intake = Intake::of_stored(target.length, body);
         match intake.read_if_short(inline_bytes).await? {
             Some(bytes) => Ok(Staged::inline(measure_whole(&bytes, None), bytes)),
-            None => Box::pin(RunStager::new(Arc::clone(&self.0), &target).take(intake)).await,
+            None => Box::pin(RunStager::new(Arc::clone(&self.0), &target, Md5Need::Needed).take(intake)).await,
         }
     }
 }

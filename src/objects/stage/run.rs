@@ -26,7 +26,7 @@ use super::group::Group;
 use super::hashers::{Batch, BodyMd5};
 use super::intake::Intake;
 use super::lengths::Lengths;
-use super::measured::Tally;
+use super::measured::{Md5Need, Tally};
 use super::staged::{HeldRun, PublishSignal, Staged};
 use super::writer::{Writer, Written};
 use crate::error::{BlobError, StageError};
@@ -60,11 +60,12 @@ pub(super) struct RunStager {
 /// Checksums of the body so far.
 struct Sums {
     tally: Tally,
-    md5: BodyMd5,
+    md5: Option<BodyMd5>,
 }
 
 impl RunStager {
-    pub(super) fn new(core: Arc<Core>, target: &StageTarget) -> Self {
+    pub(super) fn new(core: Arc<Core>, target: &StageTarget, md5: Md5Need) -> Self {
+        let md5 = (md5 == Md5Need::Needed).then(|| BodyMd5::new(Arc::clone(&core)));
         // The run gets an id of its own. It cannot use the id of its first blob, because that blob might have to be
         // written again under another id.
         let run_ticket = core.session.next_blob();
@@ -77,10 +78,7 @@ impl RunStager {
             places: Vec::new(),
             in_flight: VecDeque::new(),
             is_admitted: false,
-            sums: target
-                .seal
-                .is_none()
-                .then(|| Sums { tally: Tally::new(target.checksum), md5: BodyMd5::new(Arc::clone(&core)) }),
+            sums: target.seal.is_none().then(|| Sums { tally: Tally::new(target.checksum), md5 }),
             publish_signal: PublishSignal::open(),
             core,
         }
@@ -104,7 +102,8 @@ impl RunStager {
         }
         // Finish the MD5 last. While the blobs are written, its bytes can wait to be hashed with those of other bodies.
         let measured = match self.sums.take() {
-            Some(Sums { tally, md5 }) => md5.finish().await.map(|md5| tally.finish(md5)),
+            Some(Sums { tally, md5: Some(md5) }) => md5.finish().await.map(|md5| tally.finish(Some(md5))),
+            Some(Sums { tally, md5: None }) => Some(tally.finish(None)),
             None => intake.measured(),
         };
         let measured = measured.ok_or(BlobError::Stopped)?;
@@ -242,9 +241,9 @@ impl RunStager {
     /// If a stretch (about 1 MiB of the blob's bytes) was just completed, passes it to the MD5 computation. `before` is
     /// the number of complete stretches before the last change of `filler`.
     fn hash(&mut self, filler: &BlobFiller<'_>, before: usize, memory: &BlobMemory) {
-        let Some(sums) = &mut self.sums else { return };
+        let Some(Sums { md5: Some(md5), .. }) = &mut self.sums else { return };
         if filler.stretch_count() > before {
-            sums.md5.push(Batch { pieces: filler.last_stretch(), memory: Arc::clone(memory.last()) });
+            md5.push(Batch { pieces: filler.last_stretch(), memory: Arc::clone(memory.last()) });
         }
     }
 

@@ -52,7 +52,7 @@ fn encrypted_bodies_and_their_ranges_read_back() {
                 for length in [Some(size), None] {
                     let staged = stage(&cluster, &key, PartSalt::Whole, &body, length).await;
                     assert_eq!(staged.is_inline(), size <= INLINE, "{size}");
-                    assert_eq!((staged.measured().size, staged.measured().md5), (size as u64, Md5Digest::of(&body)));
+                    assert_eq!((staged.measured().size, staged.measured().md5()), (size as u64, Md5Digest::of(&body)));
                     let put = PutRequest { meta: encrypted(&encryption), ..put("key") };
                     cluster.objects.put(&cluster.bucket, put, &staged).await.unwrap();
                     let read = cluster.open("key").await.unlocked(Some(key.clone())).unwrap();

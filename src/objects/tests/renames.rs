@@ -140,7 +140,7 @@ fn parts_of_a_renamed_upload_are_found() {
             let staged = cluster.stage("key a", bytes).await.unwrap();
             let part = PutPart { key: key("key a"), upload, number, checksum: None };
             cluster.objects.put_part(&cluster.bucket, part, &staged).await.unwrap();
-            parts.push(ListedUploadPart { number, etag: staged.measured().md5.to_hex(), checksum: None });
+            parts.push(ListedUploadPart { number, etag: staged.measured().md5().to_hex(), checksum: None });
         }
         let complete = CompleteParts {
             key: key("key a"),
