@@ -97,6 +97,9 @@ pub const RESTORES_AT_ONCE: usize = 8;
 /// of the fragments that it reads. A full blob in 4 + 2 takes 12 MiB.
 pub const RESTORE_MEMORY_BYTES: u64 = 96 << 20;
 
+/// Bytes of free buffers that a node keeps for the cells of later rebuilds: two fragments of a full blob in 4 + 2.
+pub const RESTORE_POOL_BYTES: usize = 8 << 20;
+
 /// Windows of `RESTORE_STRIPES` stripes that one rebuild reads at the same time.
 pub const WINDOWS_AT_ONCE: usize = 2;
 

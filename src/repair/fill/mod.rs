@@ -28,7 +28,6 @@ use std::sync::atomic::AtomicBool;
 use cairn_metadata::limits::REPORT_INTERVAL;
 use cairn_metadata::{DiskReport, MetadataClient, MetadataError, PlaceName, ReportCall};
 use cairn_placement::{ClusterMap, PlacementGroup};
-use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
 use cairn_storage::{DiskStatus, FragmentService, FragmentServices};
@@ -40,9 +39,10 @@ pub use self::backlog::Backlog;
 pub(crate) use self::group_lists::Copy;
 pub(crate) use self::peers::Peers;
 use self::place::Place;
+use self::restore::RestoreMemory;
 pub(crate) use self::stripes::StripeReader;
 use self::work::{Filled, Work};
-use crate::limits::{FILL_PAUSE, FILLS_AT_ONCE, REPORT_WAIT_MAX, RESTORE_MEMORY_BYTES, SHARD_CALL_MAX};
+use crate::limits::{FILL_PAUSE, FILLS_AT_ONCE, REPORT_WAIT_MAX, SHARD_CALL_MAX};
 use crate::map::current_map;
 
 /// Sends a storage node's reports to the root shard's leader, and fills the places that are named in the leader's
@@ -57,7 +57,7 @@ pub struct Filler {
     work: Work,
     audits: Audits,
     /// Memory for the fragments that are being rebuilt.
-    memory: ByteBudget,
+    memory: RestoreMemory,
     /// The cluster map, cached from the last lookup.
     map: Mutex<Arc<ClusterMap>>,
 }
@@ -72,7 +72,7 @@ impl Filler {
         local: Arc<dyn FragmentService>,
     ) -> Self {
         let peers = Peers { clock: context.clock.clone(), services };
-        let (audits, memory) = (Audits::new(), ByteBudget::new(RESTORE_MEMORY_BYTES));
+        let (audits, memory) = (Audits::new(), RestoreMemory::new());
         Self { context, client, node, local, peers, work: Work::default(), audits, memory, map: Mutex::default() }
     }
 

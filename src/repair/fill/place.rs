@@ -18,7 +18,6 @@ use cairn_catalog::command::{ClearDegraded, MarkDegraded};
 use cairn_catalog::query::BlobState;
 use cairn_metadata::{MetadataClient, MetadataError, PlaceName, StuckBlob};
 use cairn_placement::{ClusterMap, PlacementGroup};
-use cairn_runtime::permits::ByteBudget;
 use cairn_storage::StorageError;
 use cairn_types::planted::Bug;
 use cairn_types::{DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId};
@@ -28,7 +27,7 @@ use futures::{FutureExt, StreamExt, TryStreamExt};
 use super::group_lists::{Copy, GroupBlob, GroupLists};
 use super::ledger::{Ledger, Verdict};
 use super::peers::Peers;
-use super::restore::{Restore, RestoreError, Restored};
+use super::restore::{Restore, RestoreError, RestoreMemory, Restored};
 use super::stuck::Names;
 use super::work::{Filled, Left, Work};
 use crate::limits::{
@@ -40,7 +39,7 @@ pub(super) struct Place<'a> {
     pub(super) peers: &'a Peers,
     pub(super) client: &'a MetadataClient,
     pub(super) work: &'a Work,
-    pub(super) memory: &'a ByteBudget,
+    pub(super) memory: &'a RestoreMemory,
     pub(super) map: &'a ClusterMap,
     pub(super) group: &'a PlacementGroup,
     pub(super) index: FragmentIndex,

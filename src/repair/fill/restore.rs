@@ -12,7 +12,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use cairn_erasure::limits::CELL_BYTES;
 use cairn_erasure::{BlobLayout, StripeNumber, cell_digest, codec};
-use cairn_runtime::buffers::scratch;
+use cairn_runtime::buffers::BufferPool;
 use cairn_runtime::permits::ByteBudget;
 use cairn_storage::{PutFragment, StorageError, Traffic};
 use cairn_types::planted::Bug;
@@ -22,13 +22,25 @@ use futures::{FutureExt, StreamExt};
 use super::group_lists::{Copy, GroupBlob};
 use super::peers::Peers;
 use super::stripes::{Flaw, Shortage, StripeReader};
-use crate::limits::{RESTORE_STRIPES, WINDOWS_AT_ONCE};
+use crate::limits::{RESTORE_MEMORY_BYTES, RESTORE_POOL_BYTES, RESTORE_STRIPES, WINDOWS_AT_ONCE};
+
+/// The memory that all restores of a node share.
+pub(super) struct RestoreMemory {
+    budget: ByteBudget,
+    /// Buffers for computed cells. They are aligned, so that the disk writes them without a copy.
+    cells: BufferPool,
+}
+
+impl RestoreMemory {
+    pub(super) fn new() -> Self {
+        Self { budget: ByteBudget::new(RESTORE_MEMORY_BYTES), cells: BufferPool::new(RESTORE_POOL_BYTES) }
+    }
+}
 
 /// A fragment to be written.
 pub(super) struct Restore<'a> {
     pub(super) peers: &'a Peers,
-    /// The memory that all restores of the node share.
-    pub(super) memory: &'a ByteBudget,
+    pub(super) memory: &'a RestoreMemory,
     pub(super) blob: &'a GroupBlob,
     /// Fragment that the disk lacks.
     pub(super) index: FragmentIndex,
@@ -77,7 +89,7 @@ impl Restore<'_> {
             Ok(layout) => layout,
             Err(error) => return Restored { result: Err(error), damaged: Vec::new() },
         };
-        let _memory = self.memory.take(memory_for(layout)).await;
+        let _memory = self.memory.budget.take(memory_for(layout)).await;
         let reader = StripeReader::new(self.peers, self.blob.blob, layout, self.sources(), Some(self.index));
         let built = self.build(&reader, layout).await;
         let (damaged, is_confirmed) = self.examine_flaws(&reader).await;
@@ -133,10 +145,11 @@ impl Restore<'_> {
                 continue;
             }
             let have: Vec<_> = stripe.iter().map(|(index, cell)| (*index, &cell[..])).collect();
-            let mut cell = scratch(layout.cell_len(StripeNumber(number)));
-            let computed = codec(self.blob.geometry).reconstruct(&have, &mut [(self.index, &mut cell)]);
+            let len = layout.cell_len(StripeNumber(number));
+            let mut cell = self.memory.cells.take(len);
+            let computed = codec(self.blob.geometry).reconstruct(&have, &mut [(self.index, &mut cell.as_mut()[..len])]);
             computed.map_err(|_| Shortage { readable: have.len() as u8 })?;
-            cells.push(cell.into());
+            cells.push(cell.freeze(len));
         }
         Ok(cells)
     }
