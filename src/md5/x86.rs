@@ -2,13 +2,16 @@
 #![allow(unsafe_code, reason = "calls functions after their processor features were detected, and converts vectors")]
 
 use std::arch::x86_64::{
-    __m128i, __m256i, _mm256_set_m128i, _mm256_unpackhi_epi32, _mm256_unpackhi_epi64, _mm256_unpacklo_epi32,
-    _mm256_unpacklo_epi64,
+    __m128i, __m256i, _MM_HINT_T0, _mm_prefetch, _mm256_set_m128i, _mm256_unpackhi_epi32, _mm256_unpackhi_epi64,
+    _mm256_unpacklo_epi32, _mm256_unpacklo_epi64,
 };
 use std::mem::transmute;
 
 use crate::block::{BLOCK_BYTES, Message, State, Words, compress};
 use crate::lanes::LANES;
+
+/// How far ahead the bytes of each body are fetched from memory: about half a microsecond of hashing.
+const PREFETCH_BYTES: usize = 4 * BLOCK_BYTES;
 
 pub(crate) fn has_avx2() -> bool {
     is_x86_feature_detected!("avx2")
@@ -49,6 +52,8 @@ fn with_avx512(state: &mut State<LANES>, bodies: &[&[u8]; LANES], blocks: usize)
 #[inline]
 fn message(bodies: &[&[u8]; LANES], at: usize) -> Message<LANES> {
     let quarters = |lane: usize| {
+        // Bytes that have waited for other bodies have left the cache.
+        _mm_prefetch::<_MM_HINT_T0>(bodies[lane].as_ptr().wrapping_add(at + PREFETCH_BYTES).cast());
         let block: [u8; BLOCK_BYTES] = *bodies[lane][at..].first_chunk().expect("the body has this block");
         // SAFETY: the types have the same size, and all bit patterns are valid in both.
         unsafe { transmute::<[u8; BLOCK_BYTES], [__m128i; 4]>(block) }
