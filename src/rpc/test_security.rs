@@ -12,8 +12,16 @@ const RIGHTS: &[MethodRight] =
     &[MethodRight { method: "script/echo", roles: &[Role::Gateway], roles_after_removal: &[] }];
 
 /// Returns the security of a process that has a new certificate with this role.
-#[allow(clippy::disallowed_methods, reason = "credentials are read from real files only")]
 pub(crate) fn security(context: &Context, authority: &Authority, role: Role) -> Security {
+    security_of(context, credentials(authority, role))
+}
+
+pub(crate) fn security_of(context: &Context, credentials: Credentials) -> Security {
+    Security::tls(context.clock.clone(), credentials, RIGHTS)
+}
+
+#[allow(clippy::disallowed_methods, reason = "credentials are read from real files only")]
+pub(crate) fn credentials(authority: &Authority, role: Role) -> Credentials {
     let identity = Identity::new(role, "one").unwrap();
     let order = CertificateOrder { identity, hosts: Vec::new(), lifetime: Duration::from_secs(3_600) };
     let issued = authority.issue(&order).unwrap();
@@ -21,6 +29,5 @@ pub(crate) fn security(context: &Context, authority: &Authority, role: Role) -> 
     std::fs::write(directory.path().join(CERTIFICATE_FILE), &issued.certificate_pem).unwrap();
     std::fs::write(directory.path().join(KEY_FILE), &issued.key_pem).unwrap();
     std::fs::write(directory.path().join(AUTHORITIES_FILE), authority.certificate_pem()).unwrap();
-    let credentials = Credentials::read(directory.path(), role).unwrap();
-    Security::tls(context.clock.clone(), credentials, RIGHTS)
+    Credentials::read(directory.path(), role).unwrap()
 }

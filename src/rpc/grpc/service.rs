@@ -50,8 +50,13 @@ impl Peer for Service {
     type CallsStream = BoxStream<'static, Result<NumberedResponse, Status>>;
 
     async fn calls(&self, request: Request<Streaming<NumberedRequest>>) -> Result<Response<Self::CallsStream>, Status> {
+        let caller = caller_of(&request);
+        // The stream would keep the small size limit of a refused caller, even after the caller is trusted again.
+        if caller.is_refused_since_connecting() {
+            return Err(Status::permission_denied("a refused caller gets no shared stream"));
+        }
         let (answers, mut unsent) = mpsc::channel(SHARED_CALLS_SERVED_MAX);
-        let serve = Arc::clone(&self.0).serve_stream(caller_of(&request), request.into_inner(), answers);
+        let serve = Arc::clone(&self.0).serve_stream(caller, request.into_inner(), answers);
         self.0.context.tasks.spawn("rpc stream", OnExit::Ignore, serve);
         Ok(Response::new(poll_fn(move |context| unsent.poll_recv(context)).map(Ok).boxed()))
     }

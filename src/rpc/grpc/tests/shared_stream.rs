@@ -7,18 +7,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_runtime::{Context, OnExit};
-use cairn_types::ErrorKind;
+use cairn_tls::{Authority, KnownPeers, Refusals};
+use cairn_types::{ErrorKind, HasKind, Role};
 use futures::future::{join, join_all};
 use futures::stream::{BoxStream, unfold};
 use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{PATIENCE, Served, Silenceable, run};
+use super::{PATIENCE, Served, Silenceable, Stalled, run};
 use crate::grpc::proto::call_response::Outcome;
 use crate::grpc::proto::peer_server::{Peer, PeerServer};
 use crate::grpc::proto::{CallRequest, CallResponse, NumberedRequest, NumberedResponse, Success};
 use crate::grpc::server::Accepted;
 use crate::limits::{SHARED_CALL_BYTES_MAX, SHARED_CALLS_MAX};
+use crate::test_security::{credentials, security_of};
 use crate::{CallError, Failure, GrpcTransport, Message, Security, Transport};
 
 impl Served {
@@ -116,6 +118,26 @@ fn a_call_on_a_silenced_stream_is_lost_and_the_stream_is_replaced() {
         let _ = served.frequent("script/echo", "").await;
         served.open_stream().await;
         assert_eq!(served.frequent("script/echo", "again").await.unwrap(), "again");
+    });
+}
+
+#[test]
+fn a_caller_that_is_trusted_again_can_make_long_calls_at_once() {
+    run(|context| async move {
+        let authority = Authority::generate().unwrap();
+        let (of_server, of_client) = (credentials(&authority, Role::Metadata), credentials(&authority, Role::Gateway));
+        let removed = [of_client.certificate().identity].into();
+        of_server.learn(KnownPeers { refusals: Refusals { removed, ..Refusals::default() }, ..KnownPeers::default() });
+        let server = Stalled::new(context.clone(), security_of(&context, of_client)).await;
+        server.resume(security_of(&context, of_server.clone()));
+        let (peer, deadline) = (server.listener.local_address().unwrap().into(), context.clock.now() + PATIENCE);
+        let echo =
+            |len| server.transport.call_frequent(&peer, "script/echo", Message::of(vec![7; len].into()), deadline);
+        for _ in 0..10 {
+            assert_eq!(echo(1).await.unwrap_err().kind(), ErrorKind::Denied);
+        }
+        of_server.learn(KnownPeers::default());
+        assert_eq!(echo(16 << 10).await.unwrap().head.len(), 16 << 10);
     });
 }
 
