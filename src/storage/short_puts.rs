@@ -13,11 +13,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use cairn_rpc::{CallClass, Message, Peer, Transport};
+use cairn_rpc::{CallClass, CallError, Message, Method, Peer, Transport};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, Instant, OnExit};
-use cairn_types::DiskId;
 use cairn_types::record::Record;
+use cairn_types::{DiskId, ErrorKind};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -53,7 +53,14 @@ struct WaitingPut {
     call: PutCall,
     payload: Vec<Bytes>,
     deadline: Instant,
-    outcome: oneshot::Sender<Result<(), StorageError>>,
+    outcome: oneshot::Sender<Batched>,
+}
+
+/// What became of a fragment in a batch.
+enum Batched {
+    Ended(Result<(), StorageError>),
+    /// The node has refused the whole call, as an older release does. The fragment must be sent alone.
+    Refused,
 }
 
 /// Counts as a running call until it is dropped. Then the next batch is sent.
@@ -88,18 +95,21 @@ impl ShortPuts {
     ) -> Result<(), StorageError> {
         let disk = call.disk;
         let is_busy = self.with_lane(disk, |lane| lane.running > 0);
-        if !is_busy || !self.takes_batches.load(Ordering::Relaxed) {
-            let _running = self.run(disk);
-            let answer: PutAnswer = self.call(disk, PUT, Message { head: call.encode(), payload }, deadline).await?;
-            self.takes_batches.store(answer.takes_batches, Ordering::Relaxed);
-            return Ok(());
+        if is_busy && self.takes_batches.load(Ordering::Relaxed) {
+            let (outcome, answered) = oneshot::channel();
+            self.join_batch(WaitingPut { call: call.clone(), payload: payload.clone(), deadline, outcome });
+            match self.context.clock.until(deadline, answered).await {
+                Ok(Ok(Batched::Ended(result))) => return result,
+                Ok(Ok(Batched::Refused)) => {}
+                Ok(Err(_)) | Err(_) => return Err(StorageError::Lost),
+            }
         }
-        let (outcome, answered) = oneshot::channel();
-        self.join_batch(WaitingPut { call, payload, deadline, outcome });
-        match self.context.clock.until(deadline, answered).await {
-            Ok(Ok(outcome)) => outcome,
-            Ok(Err(_)) | Err(_) => Err(StorageError::Lost),
-        }
+        let _running = self.run(disk);
+        let answer = self.call(disk, PUT, Message { head: call.encode(), payload }, deadline).await;
+        let answer = decode::<PutAnswer>(answer);
+        // After a failure, the node may come back with an older release.
+        self.takes_batches.store(answer.as_ref().is_ok_and(|answer| answer.takes_batches), Ordering::Relaxed);
+        answer.map(drop)
     }
 
     fn with_lane<T>(&self, disk: DiskId, work: impl FnOnce(&mut Lane) -> T) -> T {
@@ -154,31 +164,37 @@ impl ShortPuts {
             senders.push(put.outcome);
         }
         let _running = self.run(disk);
-        let call = self.call::<PutBatchAnswer>(disk, PUT_BATCH, Message { head: batch.encode(), payload }, deadline);
+        let call = self.call(disk, PUT_BATCH, Message { head: batch.encode(), payload }, deadline);
         // The fragments' memory is counted only while their callers wait. So end the call when all have given up.
         let Either::Left(answer) = select(call, join_all(senders.iter_mut().map(oneshot::Sender::closed))).await else {
             return;
         };
-        if answer.is_err() {
-            // The node may have gone back to an older release. The next single put finds out.
-            self.takes_batches.store(false, Ordering::Relaxed);
-        }
+        let is_refused = matches!(&answer, Err(CallError::Failed(failure)) if failure.kind == ErrorKind::Denied);
+        let answer = decode::<PutBatchAnswer>(answer);
+        self.takes_batches.fetch_and(answer.is_ok(), Ordering::Relaxed);
         for (place, sender) in senders.into_iter().enumerate() {
-            let outcome = answer.as_ref().map_err(Clone::clone).and_then(|answer| answer.outcome(place));
+            let outcome = match &answer {
+                Ok(answer) => Batched::Ended(answer.outcome(place)),
+                Err(_) if is_refused => Batched::Refused,
+                Err(error) => Batched::Ended(Err(error.clone())),
+            };
             // The caller may have given up.
             let _ = sender.send(outcome);
         }
     }
 
-    async fn call<A: Record>(
+    async fn call(
         &self,
         disk: DiskId,
-        method: &'static str,
+        method: Method,
         message: Message,
         deadline: Instant,
-    ) -> Result<A, StorageError> {
-        let answer = self.transport.call_of_class(CallClass::Disk(disk), &self.peer, method, message, deadline).await;
-        // The call has happened, but an answer that cannot be read leaves its outcome unknown.
-        A::decode(answer.map_err(from_call)?.head).map_err(|_| StorageError::Lost)
+    ) -> Result<Message, CallError> {
+        self.transport.call_of_class(CallClass::Disk(disk), &self.peer, method, message, deadline).await
     }
+}
+
+fn decode<A: Record>(answer: Result<Message, CallError>) -> Result<A, StorageError> {
+    // The call has happened, but an answer that cannot be read leaves its outcome unknown.
+    A::decode(answer.map_err(from_call)?.head).map_err(|_| StorageError::Lost)
 }

@@ -131,7 +131,7 @@ impl Transport for Releases {
 }
 
 #[test]
-fn a_node_of_an_older_release_gets_no_batches() {
+fn puts_succeed_while_a_node_is_upgraded_and_rolled_back() {
     SimWorld::run(45, |world| async move {
         let (host, ..) = remote(&world).await;
         let inner = HttpTransport::new(Context::current(), Security::NONE);
@@ -142,9 +142,8 @@ fn a_node_of_an_older_release_gets_no_batches() {
             transport.is_old.store(is_old, Ordering::Relaxed);
             assert_eq!(put_all(&client, &fragments(first..first + 3)).await, [Ok(()), Ok(()), Ok(())]);
         }
-        // After a rollback, one batch is refused. Its blobs go to another group.
+        // After a rollback, the fragments of a refused batch are sent again.
         transport.is_old.store(true, Ordering::Relaxed);
-        assert_eq!(put_all(&client, &fragments(12..14)).await, [Ok(()), Err(StorageError::Unreachable)]);
-        assert_eq!(put_all(&client, &fragments(14..17)).await, [Ok(()), Ok(()), Ok(())]);
+        assert_eq!(put_all(&client, &fragments(12..15)).await, [Ok(()), Ok(()), Ok(())]);
     });
 }
