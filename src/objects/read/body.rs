@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use cairn_metadata::OpenRead;
-use cairn_runtime::permits::BytePermit;
+use cairn_runtime::permits::{ByteBudget, BytePermit};
 use futures::future::{self, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use futures::{Stream, TryFutureExt};
@@ -51,15 +51,10 @@ impl BodyStream {
         // for further clients, which get one window each. If there is no memory even for one window, the stream uses
         // small windows, which are not counted in the budget.
         let reads_ahead = length > WINDOW_BYTES && core.read_budget.free_bytes() > core.settings.readahead_bytes() / 2;
-        let (width, windows, bytes_max) = match reads_ahead {
-            true => (Width::Wide, WINDOWS_AHEAD, WINDOWS_AHEAD as u64 * WIDE_WINDOW_BYTES),
-            false => (Width::Normal, 1, WINDOW_BYTES),
-        };
-        let needs_memory = length > NARROW_WINDOW_BYTES;
         // A read from a tier takes nothing from the budget, so that a tier that hangs slows no other read.
-        let may_reserve = needs_memory && !walk.begins_on_tier();
-        let memory = may_reserve.then(|| core.read_budget.try_take(length.min(bytes_max))).flatten();
-        let (width, ahead) = if needs_memory && memory.is_none() { (Width::Narrow, 1) } else { (width, windows) };
+        let budget = (!walk.begins_on_tier()).then_some(&core.read_budget);
+        let (width, memory) = reserve(budget, length, reads_ahead);
+        let ahead = if width == Width::Wide { WINDOWS_AHEAD } else { 1 };
         let walk = walk.with_width(width);
         let version = walk.version();
         let windows = stream::try_unfold(walk, |mut walk| async move {
@@ -90,6 +85,20 @@ impl BodyStream {
     }
 }
 
+/// Returns the widest windows for which a read of `length` bytes gets memory, and that memory.
+fn reserve(budget: Option<&ByteBudget>, length: u64, reads_ahead: bool) -> (Width, Option<BytePermit>) {
+    let take = |bytes: u64| budget?.try_take(length.min(bytes));
+    if length <= NARROW_WINDOW_BYTES {
+        (Width::Normal, None)
+    } else if reads_ahead && let Some(memory) = take(WINDOWS_AHEAD as u64 * WIDE_WINDOW_BYTES) {
+        (Width::Wide, Some(memory))
+    } else if let Some(memory) = take(WINDOW_BYTES) {
+        (Width::Normal, Some(memory))
+    } else {
+        (Width::Narrow, None)
+    }
+}
+
 impl Stream for BodyStream {
     type Item = Result<Bytes, StreamError>;
 
@@ -101,5 +110,19 @@ impl Stream for BodyStream {
             self.pieces = stream::empty().boxed();
         }
         next
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::MIB;
+
+    use super::{ByteBudget, Width, reserve};
+
+    #[test]
+    fn a_read_gets_the_widest_windows_that_fit() {
+        let budget = ByteBudget::new(6 * MIB);
+        let reads = [(); 4].map(|()| reserve(Some(&budget), 8 * MIB, true));
+        assert_eq!(reads.map(|(width, _)| width), [Width::Wide, Width::Normal, Width::Normal, Width::Narrow]);
     }
 }

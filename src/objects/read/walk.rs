@@ -47,7 +47,7 @@ pub(super) struct BlobWindow {
 }
 
 /// The size of windows, which depends on the memory that a read has got.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Width {
     /// Up to [`NARROW_WINDOW_BYTES`].
     Narrow,

@@ -7,6 +7,7 @@ use cairn_catalog::limits::BLOBS_PER_RUN_MAX;
 use cairn_erasure::BlobLayout;
 use cairn_types::Geometry;
 
+use super::blob::memory_of;
 use crate::limits::{BEGINNING_BYTES, BLOB_BYTES_SCARCE, BODY_BYTES_MAX, SCARCE_FILL_TIME};
 
 /// The possible lengths of one blob. They are multiples of the stripe size, unless the body ends earlier.
@@ -26,6 +27,11 @@ impl Lengths {
         let longest = within_body(whole_stripes(geometry, wished));
         let stripe = BlobLayout::stripe_bytes_of(geometry);
         Self { geometry, beginning: longest.min(stripe.max(whole_stripes(geometry, BEGINNING_BYTES))), longest }
+    }
+
+    /// Returns the memory that the longest blob reserves: for its beginning, and for its rest.
+    pub(super) fn memory(&self) -> u64 {
+        memory_of(self.geometry, self.beginning) + memory_of(self.geometry, self.longest - self.beginning)
     }
 
     /// Returns the length while memory is scarce.

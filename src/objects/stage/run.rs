@@ -123,7 +123,7 @@ impl RunStager {
         S: Stream<Item = Result<Bytes, E>>,
         E: Error + 'static,
     {
-        let lengths = Lengths::new(geometry, self.target_len(intake.rest()), intake.rest());
+        let lengths = Lengths::new(geometry, self.target_len(geometry, intake.rest()), intake.rest());
         let mut memory = BlobMemory::new(self.memory(memory_of(geometry, lengths.beginning)).await?);
         self.is_admitted = true;
         let (pool, clock) = (self.core.pool.clone(), self.core.context.clock.clone());
@@ -187,10 +187,16 @@ impl RunStager {
 
     /// Returns the desired length of the next blob. The blob is short while memory is scarce. The first blob is also
     /// short if the body's length is unknown.
-    fn target_len(&self, rest: Option<u64>) -> u64 {
+    fn target_len(&self, geometry: Geometry, rest: Option<u64>) -> u64 {
         let wished = self.core.settings.blob_bytes();
         let begins_blindly = rest.is_none() && !self.is_admitted;
-        if self.core.is_memory_scarce() || begins_blindly { wished.min(BLOB_BYTES_SCARCE) } else { wished }
+        // A blob that needs more than the whole budget would wait for the memory of its own beginning.
+        let never_fits = Lengths::new(geometry, wished, rest).memory() > self.core.settings.stage_bytes();
+        if self.core.is_memory_scarce() || begins_blindly || never_fits {
+            wished.min(BLOB_BYTES_SCARCE)
+        } else {
+            wished
+        }
     }
 
     /// Reserves memory for the beginning of a blob.

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use futures::{Stream, stream};
 
 use super::support::{BLOB, Plan, body, on_cluster_with, put};
-use crate::limits::STAGE_BYTES_DEFAULT;
+use crate::limits::{REST_MEMORY_WAIT_MAX, STAGE_BYTES_DEFAULT, STAGE_BYTES_MIN};
 
 #[test]
 fn uploads_do_not_deadlock_on_room_or_memory() {
@@ -87,6 +87,18 @@ fn slow_uploads_leave_memory_for_a_fast_one() {
                 Either::Left(_) => panic!("slow uploads take hours"),
                 Either::Right(()) => {}
             }
+        });
+    }
+}
+
+#[test]
+fn a_lone_upload_does_not_wait_for_itself_in_the_smallest_budget() {
+    // Three nodes store blobs in 1 + 2, and six in 4 + 2.
+    for nodes in [3, 6] {
+        let plan = Plan { stage_bytes: STAGE_BYTES_MIN, blob_bytes: 16 * MIB, ..Plan::of(nodes) };
+        on_cluster_with(plan, |cluster| async move {
+            let body = body(17 * MIB as usize, 1);
+            cluster.context.clock.within(REST_MEMORY_WAIT_MAX, cluster.put("key", &body)).await.unwrap();
         });
     }
 }
