@@ -42,6 +42,13 @@ pub const KV_RESERVE_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Values of at least this size are stored in RocksDB's blob files, so that RocksDB's compaction does not copy them.
 /// These files have nothing to do with Cairn's blobs.
 pub const KV_BLOB_BYTES_MIN: u64 = 4_096;
+/// Compactions collect blob files once garbage makes up more than this part of them.
+pub const KV_BLOB_GARBAGE_PERCENT_MAX: u64 = 20;
+/// Compactions also collect blob files once an engine has more than this many, plus one for each
+/// [`KV_BLOB_BYTES_PER_FILE`]. Each takes an open file.
+pub const KV_BLOB_FILES_BASE: u64 = 32;
+/// A busy engine flushes larger blob files than this, so they need no merging.
+pub const KV_BLOB_BYTES_PER_FILE: u64 = 16 * 1024 * 1024;
 /// When a scan skips a prefix, it steps over up to this many rows before it uses a seek instead. Reading a row costs
 /// about a tenth of a seek.
 pub const KV_STEPS_BEFORE_SEEK: usize = 8;

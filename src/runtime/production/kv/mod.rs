@@ -22,6 +22,7 @@
 //! process.
 
 mod background;
+mod blob_garbage;
 mod options;
 mod replace;
 mod view;
@@ -38,6 +39,7 @@ use parking_lot::RwLock;
 use rocksdb::{DB, DBPinnableSlice, FlushOptions, Options, ReadOptions, ReadTier, WriteBatch, WriteOptions};
 
 use self::background::BackgroundThreads;
+use self::blob_garbage::BlobCollection;
 pub use self::options::{KvBudget, KvProfile};
 use self::replace::RocksReplace;
 use self::view::View;
@@ -65,6 +67,7 @@ pub(super) struct Inner {
     /// Ordinary writes take this lock in shared mode. The last step of a replacement takes it exclusively, which blocks
     /// those writes.
     gate: RwLock<()>,
+    blob_collection: BlobCollection,
     cached: ReadOptions,
     no_wait: WriteOptions,
     wait: WriteOptions,
@@ -118,6 +121,7 @@ impl RocksKv {
             readers: ThreadPool::start("kv-read", KV_READ_THREADS, KV_QUEUE_MAX).map_err(folder)?,
             writers: ThreadPool::start("kv-write", KV_WRITE_THREADS, KV_QUEUE_MAX).map_err(folder)?,
             gate: RwLock::new(()),
+            blob_collection: BlobCollection::on(),
             cached: cached_only(),
             no_wait: write_options(true),
             wait: write_options(false),
@@ -258,6 +262,13 @@ impl Inner {
         options.set_wait(true);
         self.db.flush_opt(&options).map_err(io_error)
     }
+
+    fn adjust_blob_collection(&self) {
+        if let Err(error) = self.blob_collection.adjust(&self.db) {
+            let path = self.path.display();
+            tracing::warn!(%path, %error, "cannot switch the collection of deleted values; the next flush tries again");
+        }
+    }
 }
 
 #[async_trait]
@@ -287,7 +298,7 @@ impl Kv for RocksKv {
     }
 
     async fn flush(&self) -> io::Result<()> {
-        self.run(Inner::flush).await
+        self.run(|inner| inner.flush().map(|()| inner.adjust_blob_collection())).await
     }
 
     fn snapshot(&self) -> Arc<dyn KvRead> {

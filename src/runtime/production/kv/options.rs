@@ -78,6 +78,7 @@ fn set_blobs(options: &mut Options, budget: &KvBudget) {
     options.set_min_blob_size(KV_BLOB_BYTES_MIN);
     options.set_blob_compression_type(DBCompressionType::None);
     options.set_blob_file_size(256 * MIB as u64);
+    // `blob_garbage.rs` turns it off while it is not needed.
     options.set_enable_blob_gc(true);
     options.set_blob_cache(&budget.cache);
 }
