@@ -42,7 +42,7 @@ pub(crate) fn measure_floor(directory: &Path, time: Duration) -> Result<Floor> {
     let disk = disk::Disk::probe(files.path())?;
     Ok(Floor {
         md5_gb_per_second: cores::md5(time),
-        sha256_gb_per_second: cores::sha256(time),
+        sha256_gb_per_second: cores::sha256(time / 2).max(cores::sha256_of_ring(time / 2)),
         reed_solomon_gb_per_second: cores::reed_solomon(time)?,
         write_gb_per_second: disk.sequential(time)?,
         synced_writes_per_second_1: disk.synced(1, time)?,
