@@ -52,6 +52,8 @@ impl Feed {
 /// The delivery of a backlog: objects that were written while replication was paused.
 pub(super) struct Backlog {
     pub(super) written: LoadOutcome,
+    /// The CPU time of the source while the objects were written.
+    pub(super) puts: Cpu,
     /// Time from resuming replication until the first replica arrived.
     pub(super) first_after: Duration,
     /// Time from resuming replication until the last replica arrived.
@@ -70,9 +72,12 @@ impl Backlog {
         let course = format!("{operations} in {seconds:.2} s, the first after {first:.2} s");
         let shipped = format!("{rate:.1} objects/s, {mib:.1} MiB/s ({course})");
         let cpu = format!("source {source:.3} ms, destination {destination:.3} ms");
+        let put = self.puts.millis_per_object();
+        let against_put = format!("{:.2} times ({put:.3} ms for a PUT)", (source + destination) / put);
         let compared = format!("{:.2} times (written at {writing:.1} objects/s)", rate / writing);
         line(&format!("{name}: shipped"), &shipped, NO_GOAL)
             + &line(&format!("{name}: CPU for one object"), &cpu, NO_GOAL)
+            + &line(&format!("{name}: CPU of both regions against a PUT"), &against_put, "at most 1.3 times for 1 MiB")
             + &line(&format!("{name}: shipping against writing"), &compared, "at least 1 time")
     }
 }

@@ -94,13 +94,15 @@ impl<'a> Bench<'a> {
         let load = Load { stop: stop(self.time, share), ..self.puts(&format!("backlog-{}", size.0), size) };
         let route = self.regions.replicate(&load)?;
         route.pause()?;
+        let Regions { source, destination } = self.regions;
+        let before = cpu_seconds(source)?;
         let written = checked(&load, &route.source)?;
+        let puts = Cpu { seconds: cpu_seconds(source)? - before, objects: written.operations };
         route.expect_waiting(&load)?;
         if size == SMALL {
             self.top_rate = Some(written.operations_per_second());
         }
 
-        let Regions { source, destination } = self.regions;
         let before = [cpu_seconds(source)?, cpu_seconds(destination)?];
         let resumed = UnixMillis(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis().try_into()?);
         route.resume()?;
@@ -113,7 +115,8 @@ impl<'a> Bench<'a> {
         let times: Vec<_> = route.arrivals(&load)?.iter().map(|arrival| arrival.arrived).collect();
         let (first, last) = times.iter().min().zip(times.iter().max()).context("no object was written")?;
         ensure!(*first >= resumed, "a replica arrived while replication was paused");
-        Ok(Backlog { written, first_after: first.since(resumed), last_after: last.since(resumed), source, destination })
+        let (first_after, last_after) = (first.since(resumed), last.since(resumed));
+        Ok(Backlog { written, puts, first_after, last_after, source, destination })
     }
 
     pub(super) fn lag_idle(&self) -> Result<Lag> {
