@@ -15,7 +15,7 @@ use crate::run::{Profile, binary};
 use crate::{clients, packages};
 
 /// The parts of a whole run, in their order. Each is a subcommand of `cairn bench` or a folder of `tests/clients`.
-const PARTS: [&str; 16] = [
+const PARTS: [&str; 17] = [
     "table",
     "healing",
     "replication",
@@ -31,6 +31,7 @@ const PARTS: [&str; 16] = [
     "console",
     "migration",
     "peers",
+    "scale",
     "tls",
 ];
 
@@ -101,7 +102,7 @@ struct Bench<'a> {
 impl Bench<'_> {
     /// Installs or builds everything that a part needs, and returns the command that runs the part.
     fn command(&self, part: &str) -> Result<Command> {
-        if matches!(part, "console" | "migration" | "peers") {
+        if matches!(part, "console" | "migration" | "peers" | "scale") {
             return clients::benchmark(self.places, &self.binary, part, &self.directory);
         }
         let mut command = Command::new(&self.binary);

@@ -35,7 +35,8 @@ MIGRATION = CHECKOUT / "tests" / "clients" / "migration"
 OSS = CHECKOUT / "tests" / "clients" / "oss"
 HADOOP = CHECKOUT / "tests" / "clients" / "hadoop"
 PEERS = CHECKOUT / "tests" / "clients" / "peers"
-FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, OSS, HADOOP, PEERS, CHAOS)
+SCALE = CHECKOUT / "tests" / "clients" / "scale"
+FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, OSS, HADOOP, PEERS, SCALE, CHAOS)
 
 # Short scenarios that give `core` a proof of the features whose other tests are in other parts.
 CORE_SCENARIOS = {

@@ -7,19 +7,18 @@ import json
 import os
 import platform
 import re
-import signal
 import sys
 import time
 from pathlib import Path
 
-from harness.places import CACHE, TARGET
+from harness.places import TARGET
 from harness.processes import run
 
 from . import table
 from .network import isolate
 from .rows import ROWS, Costs, Form, floor_of
 from .servers import PEERS, Contestant, find_program, start_cairn, start_minio, start_seaweedfs
-from .turns import FAILURES, STOP_SIGNALS, Turns, scratch
+from .turns import Turns, run_benchmark, scratch
 
 TITLES = {Form.SERVER: "One process", Form.CLUSTER: "Cluster", Form.HTTPS: "One process over HTTPS"}
 PROFILES = {"release": "release", "quick": "quick", "debug": "dev"}  # by their folder in cargo's target directory
@@ -129,20 +128,7 @@ def compare(options: argparse.Namespace) -> bool:
 
 def main() -> int | str:
     options = parse_options()
-    sys.stdout.reconfigure(line_buffering=True)
-    if "CAIRN_TEST_DIR" not in os.environ:
-        # As `make bench` does: /tmp may be in memory.
-        (CACHE / "bench").mkdir(parents=True, exist_ok=True)
-        os.environ["CAIRN_TEST_DIR"] = str(CACHE / "bench")
-    for number in STOP_SIGNALS:
-        if signal.getsignal(number) is not signal.SIG_IGN:  # as under nohup
-            signal.signal(number, signal.default_int_handler)
-    try:
-        return 0 if compare(options) else "error: a server has failed; see above"
-    except KeyboardInterrupt:
-        return "interrupted"
-    except FAILURES as error:
-        return f"error: {error}"
+    return run_benchmark(lambda: 0 if compare(options) else "error: a server has failed; see above")
 
 
 if __name__ == "__main__":

@@ -8,11 +8,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from harness.places import CACHE
 from harness.processes import ROOT_ACCESS_KEY, ROOT_SECRET_KEY, clean_environment, run
 
 from .rows import MIB, Form, Row
@@ -73,7 +74,7 @@ class Turns:
     def _warm_up(self, store: Store, folder: Path) -> None:
         """Stores the objects that the row reads, and runs the row's load without counting it."""
         store.finish_start()
-        store.idle_share = statistics.median(share_of_core(store) for _ in range(3))
+        store.idle_share = idle_share(store)
         if self.row.objects:
             stored = self._load(store, "put", STORE_SECONDS_MAX, "--prefix", "read", "--operations", self.row.objects)
             assert stored["operations"] == self.row.objects, f"only {stored['operations']} objects were stored in time"
@@ -93,13 +94,18 @@ class Turns:
         return Run(cpu_seconds, report["operations"], report["seconds"])
 
     def _load(self, store: Store, workload: str, seconds: float, *flags: str | int) -> dict:
-        command = [self.generator, "bench", "run", "--json", "--endpoint", store.endpoint, "--bucket", BUCKET]
-        command += ["--workload", workload, "--size", self.row.size, "--connections", self.row.connections]
-        command += ["--seconds", seconds, *flags]
-        # minio-go, and so warp, signs the payload in chunks only without TLS.
-        command += ["--ca-file", store.ca_file, "--payload", "unsigned"] if store.ca_file else ["--payload", "chunked"]
-        keys = clean_environment(AWS_ACCESS_KEY_ID=ROOT_ACCESS_KEY, AWS_SECRET_ACCESS_KEY=ROOT_SECRET_KEY)
-        return json.loads(run(command, keys, seconds + STORE_SECONDS_MAX).stdout)
+        shape = ["--workload", workload, "--size", self.row.size, "--connections", self.row.connections]
+        return send_load(self.generator, store, seconds, *shape, *flags)
+
+
+def send_load(generator: Path, store: Store, seconds: float, *flags: str | int) -> dict:
+    """Runs `cairn bench run`, and returns its report."""
+    command = [generator, "bench", "run", "--json", "--endpoint", store.endpoint, "--bucket", BUCKET]
+    command += ["--seconds", seconds, *flags]
+    # minio-go, and so warp, signs the payload in chunks only without TLS.
+    command += ["--ca-file", store.ca_file, "--payload", "unsigned"] if store.ca_file else ["--payload", "chunked"]
+    keys = clean_environment(AWS_ACCESS_KEY_ID=ROOT_ACCESS_KEY, AWS_SECRET_ACCESS_KEY=ROOT_SECRET_KEY)
+    return json.loads(run(command, keys, seconds + STORE_SECONDS_MAX).stdout)
 
 
 def rotated(names: list[str], number: int) -> list[str]:
@@ -115,6 +121,10 @@ def share_of_core(store: Store) -> float:
     return (store.cpu_seconds() - before) / (time.monotonic() - began)
 
 
+def idle_share(store: Store) -> float:
+    return statistics.median(share_of_core(store) for _ in range(3))
+
+
 def settle(store: Store) -> float:
     """Waits until a server has finished the work that a load has left behind. Returns the CPU seconds of that work."""
     began, before = time.monotonic(), store.cpu_seconds()
@@ -128,7 +138,7 @@ def scratch() -> Iterator[tuple[Path, ExitStack]]:
     """Yields a temporary folder, and a stack for the processes in it. A signal cannot interrupt their removal."""
     stack = ExitStack()
     try:
-        folder = tempfile.TemporaryDirectory(prefix="cairn-peers-", dir=os.environ.get("CAIRN_TEST_DIR"))
+        folder = tempfile.TemporaryDirectory(prefix="cairn-bench-", dir=os.environ.get("CAIRN_TEST_DIR"))
         yield Path(stack.enter_context(folder)).absolute(), stack
     finally:
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
@@ -136,3 +146,21 @@ def scratch() -> Iterator[tuple[Path, ExitStack]]:
             stack.close()
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+
+def run_benchmark(measure: Callable[[], int | str]) -> int | str:
+    """Calls `measure` so that a signal or a failure ends its servers. Returns the argument for `sys.exit`."""
+    sys.stdout.reconfigure(line_buffering=True)
+    if "CAIRN_TEST_DIR" not in os.environ:
+        # As `make bench` does: /tmp may be in memory.
+        (CACHE / "bench").mkdir(parents=True, exist_ok=True)
+        os.environ["CAIRN_TEST_DIR"] = str(CACHE / "bench")
+    for number in STOP_SIGNALS:
+        if signal.getsignal(number) is not signal.SIG_IGN:  # as under nohup
+            signal.signal(number, signal.default_int_handler)
+    try:
+        return measure()
+    except KeyboardInterrupt:
+        return "interrupted"
+    except FAILURES as error:
+        return f"error: {error}"
