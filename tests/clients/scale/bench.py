@@ -60,9 +60,9 @@ class Noise:
     def __init__(self, mebibytes: int) -> None:
         self.left, self.block = mebibytes, random.randbytes(MIB)
 
-    def read(self, size: int) -> bytes:
-        """Returns whole MiB, which is what boto3 asks for."""
-        count = min(self.left, size // MIB)
+    def read(self, size: int = -1) -> bytes:
+        """Returns whole MiB, which is what boto3 asks for. Without a size, returns all that is left."""
+        count = self.left if size < 0 else min(self.left, size // MIB)
         self.left -= count
         return self.block * count
 
