@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, InfoLogger, LogLevel, Options, WriteBufferManager};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, InfoLogger, LogLevel, Options, WriteBufferManager,
+};
 
 use crate::limits::KV_BLOB_BYTES_MIN;
 use crate::{gauges, kv};
@@ -68,6 +70,11 @@ fn tables(budget: &KvBudget) -> BlockBasedOptions {
     tables.set_cache_index_and_filter_blocks(true);
     tables.set_cache_index_and_filter_blocks_with_high_priority(true);
     tables.set_pin_l0_filter_and_index_blocks_in_cache(true);
+    // Split index and filter into blocks of 4 KiB. Each has megabytes, which a look-up would read whole after a miss in
+    // the cache. Only the lists of these blocks stay in memory, and they are a hundredth as large.
+    tables.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    tables.set_partition_filters(true);
+    tables.set_pin_top_level_index_and_filter(true);
     tables
 }
 

@@ -1,6 +1,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
+use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 
 use super::{KvBudget, KvProfile, OpenKvError, RocksKv};
 use crate::kv::{CachedRead, Kv, KvRow, KvWrite, conformance};
@@ -58,6 +59,63 @@ async fn a_row_on_disk_is_not_cached_before_its_first_read() {
         assert_eq!(kv.get_cached(key.as_bytes()).unwrap(), CachedRead::Found(expected), "{key}");
     }
     assert_eq!(kv.get_cached(b"none").unwrap(), CachedRead::Missing);
+}
+
+const MANY_ROWS: u32 = 200_000;
+
+/// Returns a row of [`larger_than_its_cache`], which has those with even numbers.
+fn numbered(number: u32) -> KvRow {
+    (Bytes::from(format!("row-{number:012}")), Bytes::from(format!("{number:0100}")))
+}
+
+/// Returns an engine with one data file, whose filter alone is larger than the cache.
+async fn larger_than_its_cache(path: &Path) -> RocksKv {
+    let kv = RocksKv::open(path, KvProfile::Metadata, &KvBudget::new(128 << 10, 64 << 20)).unwrap();
+    let rows = (0..MANY_ROWS).map(|number| numbered(2 * number));
+    kv.write(rows.map(|(key, value)| KvWrite::Put(key, value)).collect()).await.unwrap();
+    kv.flush().await.unwrap();
+    // The index and filter of a newly flushed file are pinned in memory. Those of a rewritten file are not.
+    let mut options = rocksdb::CompactOptions::default();
+    options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
+    kv.0.db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
+    kv
+}
+
+#[tokio::test]
+async fn a_look_up_reads_only_a_few_blocks_if_the_cache_is_too_small() {
+    let folder = tempfile::tempdir().unwrap();
+    let kv = larger_than_its_cache(folder.path()).await;
+    set_perf_stats(PerfStatsLevel::EnableCount);
+    let mut counters = PerfContext::default();
+    let reads = (0..2 * MANY_ROWS).step_by(2_002).map(|number| {
+        let (key, expected) = numbered(number);
+        counters.reset();
+        assert_eq!(kv.snapshot().get(&key).unwrap(), Some(expected));
+        counters.metric(PerfMetric::BlockReadByte)
+    });
+    let most = reads.max().unwrap();
+    assert!((1..=16 << 10).contains(&most), "one look-up read {most} bytes");
+}
+
+#[tokio::test]
+async fn a_row_is_not_called_missing_because_its_part_of_the_index_is_not_cached() {
+    let folder = tempfile::tempdir().unwrap();
+    let kv = larger_than_its_cache(folder.path()).await;
+    let (view, mut uncached) = (kv.snapshot(), 0);
+    for number in (0..2 * MANY_ROWS).step_by(101) {
+        let (key, value) = numbered(number);
+        let expected = number.is_multiple_of(2).then_some(value);
+        match view.get_cached(&key).unwrap() {
+            CachedRead::Found(found) => assert_eq!(Some(found), expected, "row {number}"),
+            CachedRead::Missing => assert_eq!(None, expected, "row {number}"),
+            CachedRead::NotCached => uncached += 1,
+        }
+        // Loads the blocks of some rows, so that their neighbours find only some of theirs in the cache.
+        if number.is_multiple_of(101 * 37) {
+            assert_eq!(view.get(&key).unwrap(), expected, "row {number}");
+        }
+    }
+    assert!(uncached > 1_000, "only {uncached} rows were not cached");
 }
 
 /// Copies the engine's files as they are on disk now, which is the state that a crash would leave.
