@@ -50,10 +50,10 @@ mod tests {
     use std::path::{Path, PathBuf};
 
     use bytes::Bytes;
-    use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
     use crate::kv::{Kv, KvWrite};
     use crate::limits::KV_BLOB_FILES_BASE;
+    use crate::production::kv::tests::flush_and_compact;
     use crate::production::kv::{KvBudget, KvProfile, RocksKv};
 
     const FILES: u8 = 8;
@@ -79,13 +79,6 @@ mod tests {
             kv.flush().await.unwrap();
         }
         kv
-    }
-
-    async fn flush_and_compact(kv: &RocksKv) {
-        kv.flush().await.unwrap();
-        let mut options = CompactOptions::default();
-        options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
-        kv.0.db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
     }
 
     fn blob_files(kv: &RocksKv) -> BTreeSet<PathBuf> {

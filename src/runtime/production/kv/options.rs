@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, InfoLogger, LogLevel, Options, WriteBufferManager,
+    BlockBasedIndexType, BlockBasedOptions, BlockBasedTablePinningTier, Cache, DBCompressionType, InfoLogger, LogLevel,
+    Options, WriteBufferManager,
 };
 
 use crate::limits::KV_BLOB_BYTES_MIN;
@@ -71,10 +72,11 @@ fn tables(budget: &KvBudget) -> BlockBasedOptions {
     tables.set_cache_index_and_filter_blocks_with_high_priority(true);
     tables.set_pin_l0_filter_and_index_blocks_in_cache(true);
     // Split index and filter into blocks of 4 KiB. Each has megabytes, which a look-up would read whole after a miss in
-    // the cache. Only the lists of these blocks stay in memory, and they are a hundredth as large.
+    // the cache.
     tables.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     tables.set_partition_filters(true);
-    tables.set_pin_top_level_index_and_filter(true);
+    // By default RocksDB pins the list of these blocks for every file. With long keys, that could exceed the budget.
+    tables.set_top_level_index_pinning_tier(BlockBasedTablePinningTier::FlushAndSimilar);
     tables
 }
 

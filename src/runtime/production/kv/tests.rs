@@ -62,6 +62,7 @@ async fn a_row_on_disk_is_not_cached_before_its_first_read() {
 }
 
 const MANY_ROWS: u32 = 200_000;
+const SMALL_CACHE_BYTES: usize = 128 << 10;
 
 /// Returns a row of [`larger_than_its_cache`], which has those with even numbers.
 fn numbered(number: u32) -> KvRow {
@@ -70,15 +71,19 @@ fn numbered(number: u32) -> KvRow {
 
 /// Returns an engine with one data file, whose filter alone is larger than the cache.
 async fn larger_than_its_cache(path: &Path) -> RocksKv {
-    let kv = RocksKv::open(path, KvProfile::Metadata, &KvBudget::new(128 << 10, 64 << 20)).unwrap();
+    let kv = RocksKv::open(path, KvProfile::Metadata, &KvBudget::new(SMALL_CACHE_BYTES, 64 << 20)).unwrap();
     let rows = (0..MANY_ROWS).map(|number| numbered(2 * number));
     kv.write(rows.map(|(key, value)| KvWrite::Put(key, value)).collect()).await.unwrap();
+    flush_and_compact(&kv).await;
+    kv
+}
+
+/// Rewrites all files. Their index and filter are then not pinned in memory, unlike those of a newly flushed file.
+pub(super) async fn flush_and_compact(kv: &RocksKv) {
     kv.flush().await.unwrap();
-    // The index and filter of a newly flushed file are pinned in memory. Those of a rewritten file are not.
     let mut options = rocksdb::CompactOptions::default();
     options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
     kv.0.db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
-    kv
 }
 
 #[tokio::test]
@@ -101,21 +106,36 @@ async fn a_look_up_reads_only_a_few_blocks_if_the_cache_is_too_small() {
 async fn a_row_is_not_called_missing_because_its_part_of_the_index_is_not_cached() {
     let folder = tempfile::tempdir().unwrap();
     let kv = larger_than_its_cache(folder.path()).await;
-    let (view, mut uncached) = (kv.snapshot(), 0);
+    let (view, mut cached, mut uncached) = (kv.snapshot(), 0, 0);
     for number in (0..2 * MANY_ROWS).step_by(101) {
         let (key, value) = numbered(number);
         let expected = number.is_multiple_of(2).then_some(value);
-        match view.get_cached(&key).unwrap() {
-            CachedRead::Found(found) => assert_eq!(Some(found), expected, "row {number}"),
-            CachedRead::Missing => assert_eq!(None, expected, "row {number}"),
-            CachedRead::NotCached => uncached += 1,
-        }
         // Loads the blocks of some rows, so that their neighbours find only some of theirs in the cache.
         if number.is_multiple_of(101 * 37) {
             assert_eq!(view.get(&key).unwrap(), expected, "row {number}");
         }
+        match view.get_cached(&key).unwrap() {
+            CachedRead::Found(found) => {
+                assert_eq!(Some(found), expected, "row {number}");
+                cached += 1;
+            }
+            CachedRead::Missing => assert_eq!(None, expected, "row {number}"),
+            CachedRead::NotCached => uncached += 1,
+        }
     }
-    assert!(uncached > 1_000, "only {uncached} rows were not cached");
+    assert!(cached > 10 && uncached > 1_000, "{cached} rows were cached, and {uncached} were not");
+}
+
+#[tokio::test]
+async fn the_index_of_long_keys_is_not_pinned_beyond_the_budget() {
+    let folder = tempfile::tempdir().unwrap();
+    let budget = KvBudget::new(SMALL_CACHE_BYTES, 64 << 20);
+    let kv = RocksKv::open(folder.path(), KvProfile::Metadata, &budget).unwrap();
+    let row = |number| KvWrite::Put(Bytes::from(format!("{number:01000}")), Bytes::from(vec![7; 1_000]));
+    kv.write((0..20_000).map(row).collect()).await.unwrap();
+    flush_and_compact(&kv).await;
+    let pinned = budget.cache.get_pinned_usage();
+    assert!(pinned < SMALL_CACHE_BYTES, "{pinned} bytes are pinned");
 }
 
 /// Copies the engine's files as they are on disk now, which is the state that a crash would leave.
