@@ -96,43 +96,50 @@ impl<'a> Cover<'a> {
         let nearest = spares.min_by_key(|(_, domains)| domains.difference(wanted).count());
         let Some((spare, domains)) = nearest else { return Vec::new() };
         let is_near = |from: &BTreeSet<u64>, to: &BTreeSet<u64>| from.difference(to).count() <= spare.filling_max();
-        if is_near(&domains, wanted) {
-            return self.shift(spare, wanted, disks);
+        let shifts = if is_near(&domains, wanted) {
+            vec![(spare, wanted.clone())]
+        } else {
+            // A 1 + 2 group cannot fill all three places at once. So the spare relieves a nearer group, which moves on.
+            let relay = candidates.find(|(_, between)| is_near(&domains, between) && is_near(between, wanted));
+            let Some((relay, between)) = relay else { return Vec::new() };
+            vec![(spare, between), (relay, wanted.clone())]
+        };
+        // All groups move, or none. If only the spare moved, it would be a spare again, and could move for ever.
+        let plans = shifts.iter().map(|(group, to)| moves_to(group, to, disks)).collect::<Option<Vec<_>>>();
+        let Some(plans) = plans else { return Vec::new() };
+        for ((group, to), moves) in shifts.into_iter().zip(&plans) {
+            self.note(group, to, moves, disks);
         }
-        // A 1 + 2 group cannot fill all three places at once. So the spare group relieves a nearer one, which moves on.
-        let relay = candidates.find(|(_, between)| is_near(&domains, between) && is_near(between, wanted));
-        let Some((relay, between)) = relay else { return Vec::new() };
-        let mut moves = self.shift(spare, &between, disks);
-        if !moves.is_empty() {
-            moves.extend(self.shift(relay, wanted, disks));
-        }
-        moves
+        plans.concat()
     }
 
-    /// Moves `group` to the `wanted` domains. Moves nothing if one of them has no disk with room.
-    fn shift(&mut self, group: &PlacementGroup, wanted: &BTreeSet<u64>, disks: &mut Disks) -> Vec<PlaceMove> {
-        let domains = domains_of(group, disks);
-        // The places outside the `wanted` domains must leave. Each goes to a wanted domain that the group does not use
-        // yet. In that domain, the emptiest disk with room gets the place.
-        let left = group.geometry.indexes().zip(&group.disks).filter(|(_, disk)| {
-            let domain = disks.get(**disk).map(|disk| disk.domain(group.domain));
-            domain.is_none_or(|domain| !wanted.contains(&domain))
-        });
-        let moves = left.zip(wanted.difference(&domains)).map(|((index, _), domain)| {
-            let is_there = |disk: &&PlannedDisk| disk.domain(group.domain) == *domain && disk.label == group.label;
-            let ready = disks.iter().filter(is_there).filter(|disk| disk.has_room(disks.bytes_of(group.id)));
-            let to = ready.min_by(|a, b| a.level().total_cmp(&b.level()))?.id;
-            Some(PlaceMove { group: group.id, index, to })
-        });
-        let Some(moves) = moves.collect::<Option<Vec<_>>>() else { return Vec::new() };
-        for planned in &moves {
+    /// Records that `moves` bring `group` to the domains `to`.
+    fn note(&mut self, group: &PlacementGroup, to: BTreeSet<u64>, moves: &[PlaceMove], disks: &mut Disks) {
+        for planned in moves {
             disks.note(group.disks[usize::from(planned.index.get())], *planned);
         }
         self.movable.retain(|movable| movable.id != group.id);
-        *self.groups_on.entry(domains).or_default() -= 1;
-        *self.groups_on.entry(wanted.clone()).or_default() += 1;
-        moves
+        *self.groups_on.entry(domains_of(group, disks)).or_default() -= 1;
+        *self.groups_on.entry(to).or_default() += 1;
     }
+}
+
+/// Returns the moves that bring `group` to the `wanted` domains, or `None` if one of them has no disk with room.
+fn moves_to(group: &PlacementGroup, wanted: &BTreeSet<u64>, disks: &Disks) -> Option<Vec<PlaceMove>> {
+    let domains = domains_of(group, disks);
+    // The places outside the `wanted` domains must leave. Each goes to a wanted domain that the group does not use
+    // yet. In that domain, the emptiest disk with room gets the place.
+    let left = group.geometry.indexes().zip(&group.disks).filter(|(_, disk)| {
+        let domain = disks.get(**disk).map(|disk| disk.domain(group.domain));
+        domain.is_none_or(|domain| !wanted.contains(&domain))
+    });
+    let moves = left.zip(wanted.difference(&domains)).map(|((index, _), domain)| {
+        let is_there = |disk: &&PlannedDisk| disk.domain(group.domain) == *domain && disk.label == group.label;
+        let ready = disks.iter().filter(is_there).filter(|disk| disk.has_room(disks.bytes_of(group.id)));
+        let to = ready.min_by(|a, b| a.level().total_cmp(&b.level()))?.id;
+        Some(PlaceMove { group: group.id, index, to })
+    });
+    moves.collect()
 }
 
 /// Returns the failure domains of the group's disks.

@@ -617,6 +617,36 @@ fn check_change(before: &ClusterMap, after: &ClusterMap) -> Result<(), TestCaseE
     Ok(())
 }
 
+#[test]
+fn fallback_groups_come_to_rest_if_a_node_is_too_full_for_them() {
+    let nodes: [(&str, &[u64]); 10] = [
+        ("z3", &[7, 5, 3]),
+        ("z3", &[1, 2, 7]),
+        ("z0", &[1, 1]),
+        ("z0", &[2, 7]),
+        ("z1", &[7]),
+        ("z0", &[4, 6, 6]),
+        ("z3", &[3]),
+        ("z0", &[7, 7, 1]),
+        ("z0", &[6, 7]),
+        ("z2", &[6, 7, 6]),
+    ];
+    let mut map = ClusterMap::default();
+    for (zone, capacities) in nodes {
+        let node = add_node(&mut map, zone);
+        for capacity in capacities {
+            add_disk(&mut map, node, capacity * TIB);
+        }
+    }
+    let mut cluster = Cluster::new(grown(map), 60);
+    for (event, disk) in [(Event::Vanish, 7), (Event::Remove, 13), (Event::Vanish, 3)] {
+        cluster.happen(event, disk);
+    }
+    cluster.map = grown(cluster.map.clone());
+    assert_eq!(cluster.settle(), []);
+    assert!(cluster.level(DiskId(11)) > 95.0, "zone z1 has room, so the cluster does not show the case");
+}
+
 proptest! {
     #![proptest_config(cases(32))]
 
