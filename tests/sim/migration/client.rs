@@ -100,8 +100,7 @@ impl Client {
 
     fn note(&mut self, index: usize, change: Change, answer: &Answer) {
         assert!(answer.is_success(), "{change:?} gets {answer:?}");
-        self.keys[index].history.apply(change, answer.header("x-amz-version-id").map(str::to_owned), None);
-        self.keys[index].is_claimed = true;
+        self.keys[index].change_in_cairn(change, answer.header("x-amz-version-id").map(str::to_owned));
     }
 
     pub(super) async fn read_all(&mut self) {
@@ -113,7 +112,7 @@ impl Client {
     async fn read(&mut self, index: usize) {
         let began = Context::current().clock.now();
         let (answer, key) = (self.send(self.request(Method::GET, index)).await, &self.keys[index]);
-        let Some(answer) = answer else { return assert!(!key.is_claimed, "reading {key:?} needs the source") };
+        let Some(answer) = answer else { return assert!(key.may_need_source(), "reading {key:?} needs the source") };
         assert!(matches!(answer.status(), 200 | 404), "{answer:?}");
         let body = answer.is_success().then_some(Body(answer.body));
         if key.is_claimed || !self.source.has_failed_since(began) || !key.once_at_source.contains(&body) {

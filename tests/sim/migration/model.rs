@@ -42,6 +42,8 @@ pub(super) struct Key {
     pub(super) history: History,
     /// Whether its client has changed the key in Cairn.
     pub(super) is_claimed: bool,
+    /// Whether its client has deleted a version of the source, or the key of an unversioned bucket, in Cairn.
+    pub(super) has_tombstone: bool,
     /// Every body and delete marker that the source has had. During an outage, Cairn serves the one that it saw last.
     pub(super) once_at_source: Vec<Option<Body>>,
 }
@@ -81,6 +83,22 @@ impl History {
 }
 
 impl Key {
+    /// Whether a read may need the source. A client that removes all its own versions has only undone its writes.
+    pub(super) fn may_need_source(&self) -> bool {
+        !self.is_claimed || (self.history.0.is_empty() && !self.has_tombstone)
+    }
+
+    /// Notes a change that Cairn has acknowledged. `id` is the version id of the answer.
+    pub(super) fn change_in_cairn(&mut self, change: Change, id: Option<String>) {
+        self.has_tombstone |= match &change {
+            Change::Put(_) => false,
+            Change::Delete => id.is_none(),
+            Change::DeleteVersion(id) => self.history.0.iter().any(|old| old.id == *id && old.time.is_some()),
+        };
+        self.history.apply(change, id, None);
+        self.is_claimed = true;
+    }
+
     /// Checks the ETag that Cairn shows as current. `None` means that Cairn calls the key missing.
     pub(super) fn check(&self, shown: Option<&str>) {
         let expected = self.history.current().map(Body::etag);
