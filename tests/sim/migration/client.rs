@@ -112,10 +112,10 @@ impl Client {
     async fn read(&mut self, index: usize) {
         let began = Context::current().clock.now();
         let (answer, key) = (self.send(self.request(Method::GET, index)).await, &self.keys[index]);
-        let Some(answer) = answer else { return assert!(key.may_need_source(), "reading {key:?} needs the source") };
+        let Some(answer) = answer else { return assert!(!key.is_claimed(), "reading {key:?} needs the source") };
         assert!(matches!(answer.status(), 200 | 404), "{answer:?}");
         let body = answer.is_success().then_some(Body(answer.body));
-        if key.is_claimed || !self.source.has_failed_since(began) || !key.once_at_source.contains(&body) {
+        if key.is_claimed() || !self.source.has_failed_since(began) || !key.once_at_source.contains(&body) {
             key.check(body.as_ref().map(Body::etag).as_deref());
         }
     }
@@ -148,7 +148,7 @@ impl Client {
                 key.history.0.iter().map(|version| (version.id.clone(), version.body.as_ref().map(Body::etag)));
             assert_eq!(found, Vec::from_iter(expected), "{symptom}: {}", key.name);
             // If the source's clock is ahead, an import below a client's version gets an earlier time.
-            for (entry, version) in stored.zip(&key.history.0).filter(|_| !key.is_claimed) {
+            for (entry, version) in stored.zip(&key.history.0).filter(|_| !key.was_changed) {
                 assert_eq!(parse_iso_date(&entry.text("LastModified").unwrap()), version.time, "{key:?}");
             }
         }

@@ -40,8 +40,8 @@ pub(super) enum Change {
 pub(super) struct Key {
     pub(super) name: String,
     pub(super) history: History,
-    /// Whether its client has changed the key in Cairn.
-    pub(super) is_claimed: bool,
+    /// Whether its client has ever changed the key in Cairn.
+    pub(super) was_changed: bool,
     /// Whether its client has deleted a version of the source, or the key of an unversioned bucket, in Cairn.
     pub(super) has_tombstone: bool,
     /// Every body and delete marker that the source has had. During an outage, Cairn serves the one that it saw last.
@@ -83,9 +83,9 @@ impl History {
 }
 
 impl Key {
-    /// Whether a read may need the source. A client that removes all its own versions has only undone its writes.
-    pub(super) fn may_need_source(&self) -> bool {
-        !self.is_claimed || (self.history.0.is_empty() && !self.has_tombstone)
+    /// Whether Cairn alone decides about the key. A client that removes all its own versions has undone its claim.
+    pub(super) fn is_claimed(&self) -> bool {
+        self.has_tombstone || self.history.0.first().is_some_and(|latest| latest.time.is_none())
     }
 
     /// Notes a change that Cairn has acknowledged. `id` is the version id of the answer.
@@ -96,13 +96,13 @@ impl Key {
             Change::DeleteVersion(id) => self.history.0.iter().any(|old| old.id == *id && old.time.is_some()),
         };
         self.history.apply(change, id, None);
-        self.is_claimed = true;
+        self.was_changed = true;
     }
 
     /// Checks the ETag that Cairn shows as current. `None` means that Cairn calls the key missing.
     pub(super) fn check(&self, shown: Option<&str>) {
         let expected = self.history.current().map(Body::etag);
-        let symptom = match (self.is_claimed, expected.as_deref(), shown) {
+        let symptom = match (self.was_changed, expected.as_deref(), shown) {
             (_, expected, shown) if expected == shown => return,
             (true, None, _) => "a deleted key is back",
             (true, Some(_), _) => "a client's write is replaced",
