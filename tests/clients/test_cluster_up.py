@@ -65,6 +65,13 @@ def test_a_signal_stops_the_start_and_the_next_start_finishes_it(cluster, name, 
     assert cluster.start().s3().list_buckets()["Buckets"] == []
 
 
+def test_a_cluster_can_be_stopped_as_soon_as_it_has_listed_its_processes(cluster):
+    cluster.launch()
+    wait_until(lambda: cluster.daemon.require_running() and (cluster.state / "cluster.json").is_file(), "a list")
+    assert cluster.stop() == 0
+    assert running(cluster) == []
+
+
 @pytest.mark.parametrize("name", ["metadata-2", "storage-2"])
 def test_a_process_that_ends_is_named_while_the_start_waits_for_another(cluster, name):
     PausedStart(cluster, "storage-1")

@@ -451,7 +451,7 @@ class Cluster(Deployment):
     def stop(self):
         """Stops the cluster as Ctrl-C does; returns the exit status of the supervisor."""
         status = self.daemon.stop(signal.SIGINT, seconds=DEADLINE_SECONDS)
-        for process in self.processes():
+        for process in self._started_processes():
             wait_until(lambda p=process: not pid_alive(p["pid"]), f"{process['name']} stopped")
         return status
 
@@ -480,11 +480,15 @@ class Cluster(Deployment):
 
     def _end_all(self):
         self.daemon.kill()
-        if (self.state / "cluster.json").is_file():
-            self.reload()  # if the start failed half-way, cluster.json may list processes that we have not seen
-        for process in self.description.get("processes", []):
-            if process.get("pid") and pid_alive(process["pid"]):
+        for process in self._started_processes():
+            if pid_alive(process["pid"]):
                 os.kill(process["pid"], signal.SIGKILL)
+
+    def _started_processes(self):
+        """Returns the processes that have an id. A start that ended half-way may have listed some of them, or none."""
+        if (self.state / "cluster.json").is_file():
+            self.reload()
+        return [process for process in self.description.get("processes", []) if process.get("pid")]
 
 
 def configure(process, key, value):
