@@ -167,6 +167,13 @@ def test_running_containers_have_their_own_keys_and_neither_the_authority_nor_a_
     assert len(keys) == 11
 
 
+def test_no_role_runs_as_process_1_which_would_miss_a_stop_signal_early_in_its_start(lab, cairn):
+    def id_in_pod(pod):
+        return int(re.search(r"NSpid:.*\s(\d+)\n", Path(f"/proc/{lab.pid_of(pod)}/status").read_text())[1])
+
+    assert [name for name, pod in cairn.pods(*ROLES).items() if id_in_pod(pod) == 1] == []
+
+
 def test_all_roles_roll_without_a_failed_request(lab, cairn, bucket):
     old, fewest_ready = cairn.uids(), dict.fromkeys(ROLES, 3)
 

@@ -100,6 +100,10 @@ podSecurityContext:
 # Must be longer than the key `stop-timeout`, which is 5 minutes.
 terminationGracePeriodSeconds: 330
 
+# Keeps Cairn from being process 1. That process misses a stop signal in its first moments, and its pod then stays for
+# the whole grace period. Turn this off if a sidecar must not see Cairn's process and, with the same user, its files.
+shareProcessNamespace: true
+
 # The S3 service. It has the name of the Helm release.
 service:
   type: ClusterIP

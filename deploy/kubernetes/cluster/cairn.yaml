@@ -413,6 +413,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 330
+      shareProcessNamespace: true
       # A machine with two of these pods could never be drained, and its failure would count twice.
       affinity:
         podAntiAffinity:
@@ -568,6 +569,7 @@ spec:
           type: RuntimeDefault
       serviceAccountName: cairn-storage
       terminationGracePeriodSeconds: 330
+      shareProcessNamespace: true
       # A machine with two of these pods could never be drained, and its failure would count twice.
       affinity:
         podAntiAffinity:
@@ -732,6 +734,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 330
+      shareProcessNamespace: true
       # The constraints below skip every machine that has no zone. This rule spreads the pods there too.
       affinity:
         podAntiAffinity:
@@ -880,6 +883,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 330
+      shareProcessNamespace: true
       # The constraints below skip every machine that has no zone. This rule spreads the pods there too.
       affinity:
         podAntiAffinity:

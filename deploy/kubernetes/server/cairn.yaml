@@ -190,6 +190,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 330
+      shareProcessNamespace: true
       initContainers:
         - name: prepare
           image: localhost/cairn:0.2.0

@@ -55,6 +55,7 @@ spec:
       serviceAccountName: {{ .Release.Name }}-storage
       {{- end }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      shareProcessNamespace: {{ .Values.shareProcessNamespace | default false }}
       {{- if .isNode }}
       # A machine with two of these pods could never be drained, and its failure would count twice.
       affinity:
