@@ -22,7 +22,7 @@ use crate::scripts::{play, scripts};
 use crate::support::Shard;
 
 /// The newest format that was published in a release. The golden files up to this format never change.
-const RELEASED_FORMAT: FormatNumber = FormatNumber(1);
+const RELEASED_FORMAT: FormatNumber = FormatNumber(2);
 
 fn internal(body: CommandBody) -> Command {
     Command { body, ..Command::default() }

@@ -10,8 +10,8 @@ use crate::command;
 use crate::places::Places;
 use crate::rocksdb::RocksDb;
 
-/// The commit of release 0.1.0, which has format 1.
-const COMMIT: &str = "437f1d88";
+/// The commit of release 0.2.0, which has format 2.
+const COMMIT: &str = "7fe3a3b3";
 
 /// The variable that names the binary to the Python tests. A user may set it to the path of a published binary.
 pub(super) const VARIABLE: &str = "CAIRN_PREVIOUS_BIN";
