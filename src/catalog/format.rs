@@ -10,7 +10,7 @@ use crate::rows::{FormatRow, ReleaseInfo};
 use crate::state::{CatalogRead, ReadError, read_row};
 
 /// The release that introduced each format, beginning with format 1.
-const FIRST_RELEASES: &[&str] = &["0.1.0", "0.2.0"];
+const FIRST_RELEASES: &[&str] = &["0.1.0", "0.2.0", "0.3.0"];
 
 /// The format of a shard whose number was never raised.
 pub const FIRST_FORMAT: FormatNumber = FormatNumber(1);
@@ -79,6 +79,18 @@ pub const IAM_FORMAT: FormatNumber = FormatNumber(2);
 
 /// From this format on, the cluster stores remotes and migrations, and a version can have an id from another store.
 pub const MIGRATION_FORMAT: FormatNumber = FormatNumber(2);
+
+/// From this format on, a shard can have five voters or a standing learner, and metadata nodes have zones.
+pub const METADATA_COPIES_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, the root shard lists the backups that the job `backup` has written.
+pub const BACKUPS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, the cluster key can change, and the newest key wraps the earlier ones.
+pub const KEY_ROTATION_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, the shards remember which versions a tier has lost.
+pub const TIER_LOSSES_FORMAT: FormatNumber = FormatNumber(3);
 
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.

@@ -323,7 +323,7 @@ spec:
           type: RuntimeDefault
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -348,7 +348,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -443,7 +443,7 @@ spec:
               app.kubernetes.io/component: metadata
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -467,7 +467,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -599,7 +599,7 @@ spec:
               app.kubernetes.io/component: storage
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -626,7 +626,7 @@ spec:
             - {name: api-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -766,7 +766,7 @@ spec:
               app.kubernetes.io/component: gateway
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -790,7 +790,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -915,7 +915,7 @@ spec:
               app.kubernetes.io/component: replicator
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -940,7 +940,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -1024,7 +1024,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: setup
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -193,7 +193,7 @@ spec:
       shareProcessNamespace: true
       initContainers:
         - name: prepare
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -217,7 +217,7 @@ spec:
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
       containers:
         - name: cairn
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -332,7 +332,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: setup
-          image: localhost/cairn:0.2.0
+          image: localhost/cairn:0.3.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
