@@ -45,7 +45,7 @@ def lost(items, server):
 
 
 def test_each_release_has_a_list_with_every_kind_of_item():
-    assert {"13933da", "437f1d88"} <= set(RELEASES)
+    assert {"13933da", "437f1d88", "7fe3a3b3"} <= set(RELEASES)
     kinds = {"command", "argument", "flag", "choice", "default", "setting", "value", "variable", "file"}
     for release in RELEASES:
         assert {item.kind for item in listed(release)} >= kinds | {"route", "metric", "label"}, release
