@@ -73,7 +73,7 @@ def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
     # the wrong type fails before the rights are checked.
     fields = 1 if name in ("RaiseFormat", "SetRegionNumber") else fields
     if name == "ReportJob" and not fields:
-        fields = {1: "sweep"}  # the only job that a storage node may report
+        fields = {1: "processes"}  # the only job that every node may report
     return connection.call("metadata/submit", encode({1: shard, 2: {5: {COMMAND_TAGS[name]: fields}}}))
 
 
@@ -212,6 +212,8 @@ def test_a_node_cannot_pose_as_another(cluster):
     wait_for_refusal("gateway-1", lambda node: submit(node, "OpenSession", {1: victim}), "act as node")
     wait_for_refusal("storage-1", lambda node: submit(node, "ReportJob", {1: "sweep", 2: victim}), "act as node")
     wait_for_refusal("storage-1", lambda node: submit(node, "ReportJob", {1: "walk"}), "report this job")
+    wait_for_refusal("metadata-1", lambda node: submit(node, "ReportJob", {1: "sweep"}), "report this job")
+    wait_for_refusal("metadata-1", lambda node: submit(node, "ReportJob", {1: "processes", 2: victim}), "act as node")
     for method in ("append", "vote", "pre-vote", "snapshot", "transfer", "hello"):
         wait_for_refusal("metadata-1", lambda node: node.call(f"metadata/{method}", encode({2: voter})), "act as node")
 

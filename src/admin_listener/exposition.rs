@@ -7,11 +7,12 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cairn_jobs::ProblemKind;
 use cairn_runtime::Context;
 use cairn_runtime::gauges::Samples;
 use cairn_telemetry::metrics::Page;
 
-use super::problems::{ProblemKind, problems};
+use super::problems::problems;
 use super::status::{Detail, DiskLine, ShardLine, StatusPage, StatusSource, SurveyCache};
 
 /// How long the samples are cached. Building a status page sends a request to every node, and Prometheus may scrape
@@ -62,7 +63,7 @@ fn samples_of(page: &StatusPage) -> Samples {
     }
     let found = problems(page);
     for kind in ProblemKind::ALL {
-        let count = found.iter().filter(|problem| problem.kind == kind).count() as u64;
+        let count = found.iter().filter(|problem| problem.kind == *kind && !problem.is_notice()).count() as u64;
         out.add("cairn_problems", &[("kind", &kind.label())], count);
     }
     out

@@ -57,6 +57,9 @@ pub struct DiskSummary {
     pub takes_writes: bool,
     pub capacity_bytes: u64,
     pub used_bytes: u64,
+    /// Free space for new fragments, including the space that compaction can free. `None` if the disk is missing.
+    #[serde(default)]
+    pub free_bytes: Option<u64>,
     /// Number of places (positions in placement groups) assigned to the disk.
     pub places: u64,
     /// Number of the disk's places whose data still has to be copied or rebuilt.
@@ -181,6 +184,7 @@ fn disk_state(disk: &DiskHealth, health: &Health) -> DiskSummary {
         takes_writes: disk.takes_writes,
         capacity_bytes: disk.capacity_bytes,
         used_bytes: disk.used_bytes,
+        free_bytes: disk.missing_since.is_none().then_some(disk.free_bytes),
         places: disk.places,
         places_not_whole: disk.places_not_whole,
         left_bytes: disk.left_bytes,

@@ -74,6 +74,11 @@ impl Readiness {
         *self.0.node.lock() = Some(node);
     }
 
+    /// Returns this process's node id; `None` until the process has joined a cluster.
+    pub fn node(&self) -> Option<NodeId> {
+        *self.0.node.lock()
+    }
+
     pub(super) fn set_source(&self, context: &Context, source: Arc<dyn StatusSource>) {
         self.0.cluster.get_or_init(|| (context.clone(), source));
     }

@@ -37,7 +37,6 @@ pub use health::{HealthCheck, Readiness};
 pub use listener::{AdminListener, Operations};
 pub use pages::{ShowHealing, ShowStatus};
 pub use port::{AdminPort, PortGuest};
-pub use problems::problems;
 pub use procedures::{
     AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobLine, JobList, ListJobs, LostLine, MetadataNodes,
     MetadataPlace, PauseJob, ProcedureError, ProcessParts, ReadBackup, RemoveMetadataNode, RestoreReport, ResumeJob,
@@ -47,5 +46,5 @@ pub use route::AdminOperation;
 pub use router::AdminRouter;
 pub use status::{
     ClusterVerdict, Detail, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, StatusPage,
-    StatusSource, UpgradeLine,
+    StatusSource, UpgradeLine, UsableSpace,
 };

@@ -13,8 +13,7 @@ use crate::api::{AdminAnswer, to_json};
 use crate::exposition::ClusterMetrics;
 use crate::health::{HealthCheck, Readiness, text};
 use crate::limits::RECENT_STATUS_MAX;
-use crate::problems::{Problem, problems};
-use crate::status::{Detail, ProblemLine, StatusSource, SurveyCache};
+use crate::status::{Detail, StatusSource, SurveyCache};
 
 /// Asks for the page that `cairn admin status --json` prints. One page is built at a time, and waiting requests share
 /// the next one.
@@ -85,8 +84,7 @@ pub(crate) async fn status(pages: &Pages, uri: &Uri) -> Response<Bytes> {
     metrics::counter!("cairn_status_pages_total").increment(1);
     let began = pages.context.clock.now();
     let mut page = pages.source.status(detail).await;
-    let line = |problem: Problem| ProblemLine { kind: problem.kind.label().to_owned(), text: problem.text };
-    page.problems = problems(&page).into_iter().map(line).collect();
+    page.list_problems();
     last.insert((began, detail, json(&page))).2.clone()
 }
 

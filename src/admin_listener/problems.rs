@@ -1,83 +1,23 @@
 //! Lists everything on the status page that an operator must act on.
 //!
-//! `cairn admin status` prints this list, `cairn admin status --check` fails if the list is not empty, and the metric
-//! `cairn_problems` counts its entries. So when that metric triggers an alert, the command shows the cause.
+//! `cairn admin status` prints this list, `cairn admin status --check` fails if the list has a problem, and the metric
+//! `cairn_problems` counts the problems. So when that metric triggers an alert, the command shows the cause.
+
+#[cfg(test)]
+mod alerts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cairn_jobs::{Problem, ProblemKind};
 use cairn_text::output::gib;
 
 use super::procedures::JobLine;
 use super::status::{DiskLine, NodeLine, PoolLine, ShardLine, StatusPage};
 
-#[derive(Debug, PartialEq, Eq)]
-pub struct Problem {
-    pub(crate) kind: ProblemKind,
-    /// A message that says which component is affected, what is wrong, and what to do.
-    pub text: String,
-}
+/// A disk with a smaller share of free space is nearly full, as in the alert `CairnDiskNearlyFull`.
+const FREE_PERCENT_MIN: u64 = 15;
 
-/// Kinds of problems. Their metric labels must not change, because operators' alert rules depend on them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProblemKind {
-    NodeDown,
-    DiskDown,
-    /// The disk is not there, or it cannot be read.
-    DiskMissing,
-    /// The disk has failed a write or a sync, and now only serves reads.
-    DiskFenced,
-    DiskFull,
-    ShardWithoutLeader,
-    MetadataMember,
-    BelowFullRedundancy,
-    /// Places cannot leave their disks, for example in a drain.
-    MovesBlocked,
-    /// The syncs of a disk or of a metadata member take seconds.
-    DiskSlow,
-    RestoreUnfinished,
-    /// A background job is overdue, or has no replicator to run in.
-    JobOverdue,
-    Unknown,
-}
-
-impl ProblemKind {
-    pub(crate) const ALL: [Self; 13] = [
-        Self::NodeDown,
-        Self::DiskDown,
-        Self::DiskMissing,
-        Self::DiskFenced,
-        Self::DiskFull,
-        Self::ShardWithoutLeader,
-        Self::MetadataMember,
-        Self::BelowFullRedundancy,
-        Self::MovesBlocked,
-        Self::DiskSlow,
-        Self::RestoreUnfinished,
-        Self::JobOverdue,
-        Self::Unknown,
-    ];
-
-    /// Returns the value of the label `kind` in `cairn_problems`.
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Self::NodeDown => "node_down",
-            Self::DiskDown => "disk_down",
-            Self::DiskMissing => "disk_missing",
-            Self::DiskFenced => "disk_fenced",
-            Self::DiskFull => "disk_full",
-            Self::ShardWithoutLeader => "shard_without_leader",
-            Self::MetadataMember => "metadata_member",
-            Self::BelowFullRedundancy => "below_full_redundancy",
-            Self::MovesBlocked => "moves_blocked",
-            Self::DiskSlow => "disk_slow",
-            Self::RestoreUnfinished => "restore_unfinished",
-            Self::JobOverdue => "job_overdue",
-            Self::Unknown => "unknown",
-        }
-    }
-}
-
-/// Lists the problems of a page, the most basic ones first.
+/// Lists the problems and notices of a page, the most basic ones first.
 pub fn problems(page: &StatusPage) -> Vec<Problem> {
     let nodes = page.nodes.iter().filter_map(of_node);
     let disks = page.disks.iter().filter_map(of_disk);
@@ -94,19 +34,23 @@ pub fn problems(page: &StatusPage) -> Vec<Problem> {
         .chain(of_restore(page))
         .chain(page.jobs.iter().filter_map(of_job))
         .chain(unknowns(page))
+        .chain(page.disks.iter().filter_map(of_nearly_full_disk))
+        .chain(page.reported.iter().cloned())
         .collect()
 }
 
 fn problem(kind: ProblemKind, text: String) -> Problem {
-    Problem { kind, text }
+    Problem::new(kind, text)
 }
 
 fn of_node(line: &NodeLine) -> Option<Problem> {
-    let text = || {
-        format!(
-            "node {} ({}) does not answer: start it, or check its network and its certificate",
-            line.node, line.name
-        )
+    let NodeLine { node, name, .. } = line;
+    let text = || match line.address.is_empty() {
+        true => format!(
+            "node {node} ({name}) does not run inside the server: mount its disk. If the disk is lost for good, replace \
+             the disk"
+        ),
+        false => format!("node {node} ({name}) does not answer: start it, or check its network and its certificate"),
     };
     (!line.up).then(|| problem(ProblemKind::NodeDown, text()))
 }
@@ -147,6 +91,20 @@ fn of_disk(line: &DiskLine) -> Option<Problem> {
         }
         _ => None,
     }
+}
+
+/// Skips a full disk, because `of_disk` reports it.
+fn of_nearly_full_disk(line: &DiskLine) -> Option<Problem> {
+    let is_short = line.free_bytes < line.capacity_bytes / 100 * FREE_PERCENT_MIN;
+    let text = || {
+        let DiskLine { disk, node, .. } = line;
+        let free = gib(line.free_bytes);
+        format!(
+            "disk {disk} on node {node} has less than {FREE_PERCENT_MIN} % free ({free} GiB): add disks, or delete data"
+        )
+    };
+    (is_short && line.state == "active" && line.missing_bytes == 0)
+        .then(|| problem(ProblemKind::DiskNearlyFull, text()))
 }
 
 fn of_pool(line: &PoolLine) -> Option<Problem> {
@@ -307,7 +265,8 @@ mod tests {
     #[test]
     fn every_problem_on_the_page_is_reported() {
         let mut page = well();
-        page.nodes.push(NodeLine { node: 7, name: "storage-3".to_owned(), ..NodeLine::default() });
+        let address = "10.0.0.7:7000".to_owned();
+        page.nodes.push(NodeLine { node: 7, name: "storage-3".to_owned(), address, ..NodeLine::default() });
         page.disks = vec![disk(3, "down", 0), disk(6, "missing", 0), disk(4, "fenced", 0), disk(5, "active", 2 * GIB)];
         let failed = |node| MemberLine { node, failure: Some("it is quarantined".to_owned()), ..MemberLine::default() };
         let members = vec![failed(1), failed(7), MemberLine { node: 8, ..MemberLine::default() }];
@@ -351,6 +310,23 @@ mod tests {
         let found = problems(&page);
         let names: Vec<_> = found.iter().filter_map(|problem| Some(problem.text.split_once(" is slow")?.0)).collect();
         assert_eq!(names, ["disk 2 on node 1 (/d2)", "metadata member 3"]);
+    }
+
+    #[test]
+    fn a_disk_is_nearly_full_below_15_percent() {
+        let kinds = |free_bytes| {
+            let disks = vec![DiskLine { capacity_bytes: 100 * GIB, free_bytes, ..disk(1, "active", 0) }];
+            problems(&StatusPage { disks, ..well() }).iter().map(|problem| problem.kind).collect::<Vec<_>>()
+        };
+        assert_eq!([kinds(16 * GIB), kinds(14 * GIB)], [vec![], vec![ProblemKind::DiskNearlyFull]]);
+    }
+
+    #[test]
+    fn a_member_inside_the_server_has_no_network_to_check() {
+        let mut page = well();
+        page.nodes[0].up = false;
+        let text = problems(&page).remove(0).text;
+        assert!(text.contains("mount its disk") && !text.contains("network"), "{text}");
     }
 
     #[test]

@@ -4,13 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use cairn_jobs::{Problem, Scope};
 use cairn_metadata::MetadataError;
 use cairn_runtime::{Context, Instant, OnExit};
+use cairn_text::output::printable;
 use cairn_types::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
 use super::heal_page::HealPage;
+use super::problems::problems;
 use super::procedures::JobLine;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,6 +58,9 @@ pub struct StatusPage {
     /// Empty unless a disk has a label or a class has its own pool.
     #[serde(default)]
     pub pools: Vec<PoolLine>,
+    /// The room for objects in the default pool. `None` while the cluster map cannot be read.
+    #[serde(default)]
+    pub space: Option<UsableSpace>,
     /// How many placement groups exist, and how many are impaired. `None` while the cluster map cannot be read.
     pub groups: Option<GroupCounts>,
     /// The exact number of versions and parts whose rows list a fragment as missing.
@@ -84,13 +90,50 @@ pub struct StatusPage {
     /// Everything that an operator must act on, the most basic problem first.
     #[serde(default)]
     pub problems: Vec<ProblemLine>,
+    /// Things that an operator should know, but that do not make `--check` fail.
+    #[serde(default)]
+    pub notices: Vec<ProblemLine>,
+    /// The problems and notices that do not follow from the other fields, such as those of jobs and rules.
+    #[serde(skip)]
+    pub reported: Vec<Problem>,
+}
+
+impl StatusPage {
+    /// Fills `problems` and `notices` from the other fields.
+    pub fn list_problems(&mut self) {
+        let (notices, found): (Vec<_>, Vec<_>) = problems(self).into_iter().partition(Problem::is_notice);
+        self.problems = found.into_iter().map(ProblemLine::from).collect();
+        self.notices = notices.into_iter().map(ProblemLine::from).collect();
+    }
 }
 
 #[derive(Serialize, Deserialize, Debug)]
 pub struct ProblemLine {
     /// The label `kind` of the metric `cairn_problems`.
     pub kind: String,
+    /// `cluster` if `--check=cluster` fails for the problem, `other` if only `--check` does, and `notice` for a notice.
+    #[serde(default)]
+    pub scope: String,
+    /// One line. Control characters are escaped.
     pub text: String,
+}
+
+impl ProblemLine {
+    /// Returns whether `--check=cluster` fails for the problem. Release 0.2.0 sends no scope, and only such problems.
+    pub fn concerns_cluster(&self) -> bool {
+        matches!(self.scope.as_str(), "cluster" | "")
+    }
+}
+
+impl From<Problem> for ProblemLine {
+    fn from(problem: Problem) -> Self {
+        let scope = match problem.scope {
+            Scope::Cluster => "cluster",
+            Scope::Other => "other",
+            Scope::Notice => "notice",
+        };
+        Self { kind: problem.kind.label().to_owned(), scope: scope.to_owned(), text: printable(&problem.text) }
+    }
 }
 
 #[derive(Serialize, Deserialize, Default, Debug)]
@@ -161,6 +204,15 @@ pub struct PoolLine {
     pub takes_writes: bool,
     /// Whether the pool depends on a single disk or node, although the default pool survives such a failure.
     pub is_fragile: bool,
+}
+
+/// Bytes of objects, without their parity. A device that holds several disks counts once.
+#[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]
+pub struct UsableSpace {
+    /// An estimate of the bytes that still fit.
+    pub free_bytes: u64,
+    /// The bytes that would fit if the same disks were empty.
+    pub total_bytes: u64,
 }
 
 #[derive(Serialize, Deserialize, Debug, PartialEq, Eq)]

@@ -74,6 +74,9 @@ pub const LIFECYCLE_FORMAT: FormatNumber = FormatNumber(2);
 /// The first format with event targets, bucket logs, websites, domains, and readers of other kinds than replication.
 pub const EVENTS_FORMAT: FormatNumber = FormatNumber(2);
 
+/// From this format on, a job's report says since when the job fails, and each process reports its own problems.
+pub const PROBLEMS_FORMAT: FormatNumber = FormatNumber(3);
+
 /// From this format on, accounts have groups, roles, inline policies, boundaries, providers and service accounts.
 pub const IAM_FORMAT: FormatNumber = FormatNumber(2);
 

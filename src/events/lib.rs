@@ -12,6 +12,7 @@ mod change;
 mod limits;
 mod message;
 mod outlet;
+mod problems;
 mod reads;
 pub mod rules;
 mod source;

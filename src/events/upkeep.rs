@@ -9,7 +9,7 @@ use cairn_catalog::command::{AdvanceReader, RemoveReader};
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{FollowFeed, ListedReader};
 use cairn_catalog::rows::ReaderKind;
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, record_configuration};
 use cairn_model::Model;
 use cairn_replication::limits::UNUSED_READER_WAIT;
@@ -39,6 +39,13 @@ struct Backlog {
     changes: u64,
     age: Duration,
     lost: u64,
+}
+
+impl ProblemSource for UpkeepJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        crate::problems::find(&self.model, inquiry).await
+    }
 }
 
 impl Job for UpkeepJob {

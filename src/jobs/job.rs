@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use cairn_runtime::boxed;
 
-use crate::Pass;
+use crate::{Pass, ProblemSource};
 
 /// Background work. Creating a job must start nothing: gateways create every job in order to list it.
-pub trait Job: Send + Sync + 'static {
+pub trait Job: ProblemSource {
     fn plan(&self) -> Plan;
 
     /// Returns whether the cluster needs the job. Only then can the job be overdue, and only then does a replicator

@@ -2,7 +2,7 @@
 //!
 //! A [`Job`] does its work in *passes*. A process that runs a job is one of the job's *workers*. Each process has a
 //! [`Runner`], which starts the passes, obeys the operator's orders, and stores a report for each of its workers in the
-//! root shard. The [`Overview`] of a gateway judges these reports.
+//! root shard. The [`Overview`] of a gateway judges these reports, and asks each [`ProblemSource`] for its problems.
 //!
 //! # Invariants
 //! A pass never waits for a report, so jobs go on while the root shard takes no writes. Before format 2 there are no
@@ -13,10 +13,12 @@
 //! The work itself, which stays in the crate of its subject. The lists of jobs (`src/node/jobs.rs`).
 
 mod assignment;
+mod inquiry;
 mod job;
 pub mod limits;
 mod overview;
 mod pass;
+mod problem;
 mod report;
 mod ruled_buckets;
 mod runner;
@@ -25,9 +27,11 @@ mod seat;
 mod tests;
 
 pub use assignment::Assignment;
+pub use inquiry::{Inquiry, NamedSource, ProblemSource};
 pub use job::{Job, JobError, Plan, RunsOn};
-pub use overview::{JobState, JobStatus, Overview};
+pub use overview::{JobState, JobStatus, Overview, job_reports};
 pub use pass::{Pass, Place};
+pub use problem::{Problem, ProblemKind, Scope};
 pub use ruled_buckets::{any_bucket_has_rules, buckets_with_document, buckets_with_logs, buckets_with_rules};
 pub use runner::Runner;
 pub use seat::Seat;

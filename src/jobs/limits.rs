@@ -44,3 +44,12 @@ pub const MESSAGE_BYTES_MAX: usize = 700;
 
 /// Different counts of one pass.
 pub const COUNTS_MAX: usize = 24;
+
+/// Longest wait for a source to name its problems. The status page waits four seconds in all.
+pub const PROBLEMS_WAIT_MAX: Duration = Duration::from_millis(2_500);
+
+/// Problems and notices of one source that the status page lists. A person reads no more, and the rest is counted.
+pub const PROBLEMS_PER_SOURCE_MAX: usize = 20;
+
+/// Longest text of a problem, in bytes. It holds a key of 1,024 bytes and the advice.
+pub const PROBLEM_BYTES_MAX: usize = 2_000;

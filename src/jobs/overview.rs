@@ -11,15 +11,18 @@ use cairn_runtime::{Instant, boxed};
 use cairn_types::{NodeState, UnixMillis};
 use parking_lot::Mutex;
 
+use crate::inquiry::{ask, unknown};
 use crate::limits::{
     FAILED_BUCKETS_MAX, HAS_WORK_WAIT_MAX, IDLE_REPORT_PAUSE, RUNNING_SILENCE_MAX, START_GRACE, UNUSED_AGE_MAX,
 };
-use crate::{Job, Plan, RunsOn, deadline, has_job_rows};
+use crate::{Job, JobError, NamedSource, Plan, Problem, RunsOn, deadline, has_job_rows};
 
 /// Shows the state of all jobs of the cluster.
 pub struct Overview {
     client: MetadataClient,
     jobs: Vec<Arc<dyn Job>>,
+    /// The jobs, and then the other sources of problems.
+    sources: Vec<NamedSource>,
     replicator_purpose: &'static str,
     started: Instant,
     needs: Mutex<BTreeMap<&'static str, Need>>,
@@ -52,6 +55,8 @@ pub struct JobStatus {
     pub last_success: Option<UnixMillis>,
     pub last_failure: Option<JobFailure>,
     pub failed_buckets: BTreeMap<String, String>,
+    /// The time since which a worker has failed without a break, as a whole or for some buckets. Needs format 3.
+    pub troubled_since: Option<UnixMillis>,
     /// The latest request for a pass, and the latest one that all workers have served.
     pub requested: u64,
     pub served: u64,
@@ -85,7 +90,31 @@ struct Facts {
 impl Overview {
     /// A replicator counts as running while a session with `replicator_purpose` is open.
     pub fn new(client: MetadataClient, jobs: Vec<Arc<dyn Job>>, replicator_purpose: &'static str) -> Self {
-        Self { started: client.context().clock.now(), client, jobs, replicator_purpose, needs: Mutex::default() }
+        let named = |job: &Arc<dyn Job>| NamedSource { name: job.plan().name, source: Arc::clone(job) as _ };
+        let sources = jobs.iter().map(named).collect();
+        let started = client.context().clock.now();
+        Self { started, client, jobs, sources, replicator_purpose, needs: Mutex::default() }
+    }
+
+    /// Adds sources of problems that are no jobs.
+    #[must_use]
+    pub fn with_sources(mut self, sources: Vec<NamedSource>) -> Self {
+        self.sources.extend(sources);
+        self
+    }
+
+    /// Asks every source for its problems. `jobs` is the result of `list`, or `None` if that call has failed.
+    #[boxed]
+    pub async fn problems(&self, jobs: Option<&[JobStatus]>, until: Instant) -> Vec<Problem> {
+        let Some(jobs) = jobs else {
+            return vec![unknown("the jobs and rules", &JobError::new("the root shard does not answer in time"))];
+        };
+        let mut asked = Vec::new();
+        for source in &self.sources {
+            let job = jobs.iter().find(|job| job.plan.name == source.name).cloned();
+            asked.push(ask(&self.client.context().clock, source, job, until));
+        }
+        futures::future::join_all(asked).await.concat()
     }
 
     /// Returns the status of every job; nothing before format 2.
@@ -120,7 +149,7 @@ impl Overview {
         unused_age_max: Duration,
     ) -> Result<JobStatus, MetadataError> {
         let (plan, clock) = (job.plan(), &self.client.context().clock);
-        let (workers, mut stored) = (self.workers(plan.runs_on).await?, self.reports(plan.name).await?);
+        let (workers, mut stored) = (self.workers(plan.runs_on).await?, job_reports(&self.client, plan.name).await?);
         let reports = workers.iter().map(|worker| stored.remove(worker).unwrap_or_default()).collect();
         let found_unused = self.needs.lock().get(plan.name).and_then(|need| need.found_unused);
         let has_work = match found_unused {
@@ -146,19 +175,6 @@ impl Overview {
         })
     }
 
-    async fn reports(&self, job: &str) -> Result<BTreeMap<u64, JobReportRow>, MetadataError> {
-        let mut reports = BTreeMap::<u64, _>::new();
-        loop {
-            let from = reports.last_key_value().map_or(0, |(worker, _)| worker + 1);
-            let query = ListJobReports { job: job.to_owned(), from };
-            let page = self.client.query(Route::ROOT, query, deadline(&self.client)).await?;
-            reports.extend(page.reports);
-            if !page.more {
-                return Ok(reports);
-            }
-        }
-    }
-
     /// Updates the memory of a job's need. If the job cannot say whether it has work, its last answer holds.
     fn note_need(&self, job: &'static str, has_work: Option<bool>, workers: usize, now: UnixMillis) -> Need {
         let mut needs = self.needs.lock();
@@ -181,6 +197,21 @@ impl Overview {
             need.found_unused = (!has_work).then(|| self.client.context().clock.now());
         }
         *need
+    }
+}
+
+/// Returns the stored reports of a job, by worker. Needs format 2.
+#[boxed]
+pub async fn job_reports(client: &MetadataClient, job: &str) -> Result<BTreeMap<u64, JobReportRow>, MetadataError> {
+    let mut reports = BTreeMap::<u64, _>::new();
+    loop {
+        let from = reports.last_key_value().map_or(0, |(worker, _)| worker + 1);
+        let query = ListJobReports { job: job.to_owned(), from };
+        let page = client.query(Route::ROOT, query, deadline(client)).await?;
+        reports.extend(page.reports);
+        if !page.more {
+            return Ok(reports);
+        }
     }
 }
 
@@ -217,6 +248,7 @@ impl Facts {
             last_success: self.reports.iter().map(|report| report.last_success).min().flatten(),
             last_failure: failures.max_by_key(|failure| failure.at).cloned(),
             failed_buckets,
+            troubled_since: current().filter_map(|report| report.troubled_since).min(),
             requested: self.orders.requested,
             served: match self.plan.runs_on {
                 RunsOn::EachStorageNode => {

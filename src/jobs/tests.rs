@@ -14,7 +14,10 @@ use cairn_types::{BucketId, MIB};
 use parking_lot::Mutex;
 
 use crate::limits::FAILED_BUCKETS_MAX;
-use crate::{Assignment, Job, JobError, JobState, JobStatus, Overview, Pass, Plan, Runner, RunsOn, Seat, deadline};
+use crate::{
+    Assignment, Inquiry, Job, JobError, JobState, JobStatus, Overview, Pass, Plan, Problem, ProblemSource, Runner,
+    RunsOn, Seat, deadline,
+};
 
 const NAME: &str = "probe";
 
@@ -35,6 +38,13 @@ struct ProbeState {
     passes: u64,
     /// The buckets that requested passes have owned.
     requested: Vec<u64>,
+}
+
+impl ProblemSource for Probe {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
 }
 
 impl Job for Probe {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cairn_bucket_logs::BucketLogs;
 use cairn_inventory::Inventory;
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, any_bucket_has_rules};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, any_bucket_has_rules};
 use cairn_model::Model;
 use cairn_model::other_regions::OtherRegions;
 use cairn_runtime::{boxed, gauges};
@@ -110,6 +110,13 @@ impl WalkJob {
         // The next look is always among the running futures.
         let is_idle = running.len() == 1;
         Ok(is_idle && pass.request().is_none_or(|request| schedule.has_served(request)))
+    }
+}
+
+impl ProblemSource for WalkJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cairn_bucket_logs::BucketLogs;
 use cairn_events::UpkeepJob;
-use cairn_jobs::Job;
+use cairn_jobs::{Job, NamedSource};
 use cairn_lifecycle::WalkJob;
 use cairn_migration::MigrateJob;
 use cairn_model::Model;
@@ -14,8 +14,11 @@ use cairn_regions::LinkedRegions;
 use cairn_repair::Collector;
 use cairn_replication::compare::JanitorJob;
 use cairn_tiers::TierJob;
+use cairn_types::NodeId;
 
 use super::process::Process;
+use super::standing_rules;
+use super::status::{LinkProblems, ProcessProblems};
 
 /// Returns the jobs that run in the oldest gateway.
 pub(super) fn gateway_jobs(
@@ -46,4 +49,14 @@ pub(super) fn replicator_jobs(model: &Model, logs: &BucketLogs) -> Vec<Arc<dyn J
         Arc::new(TierJob::new(model.tier_mover())),
         Arc::new(WalkJob::new(model.clone(), Arc::new(LinkedRegions::new(model.clone())), logs.clone())),
     ]
+}
+
+/// Returns the sources of problems that the gateway `own` asks besides `jobs`.
+pub(super) fn problem_sources(model: &Model, own: NodeId, jobs: &[Arc<dyn Job>]) -> Vec<NamedSource> {
+    let processes = ProcessProblems { client: model.metadata().clone(), own };
+    let links = LinkProblems(model.replication().regions.clone());
+    let mut sources = standing_rules::sources(model, jobs);
+    sources.push(NamedSource { name: "the processes", source: Arc::new(processes) });
+    sources.push(NamedSource { name: "the region links", source: Arc::new(links) });
+    sources
 }

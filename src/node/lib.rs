@@ -36,6 +36,7 @@ mod restore_watch;
 mod rights;
 pub mod root_key;
 mod s3_edge;
+mod standing_rules;
 mod status;
 pub mod storage;
 mod survey;

@@ -62,6 +62,11 @@ impl Process {
         self.trust.as_ref().map(|trust| trust.credentials.clone())
     }
 
+    /// Returns the name in the certificate of this process; `None` in `cairn server`.
+    pub(super) fn certified_name(&self) -> Option<String> {
+        self.trust.as_ref().map(Trust::name)
+    }
+
     pub(super) fn security(&self) -> Security {
         self.trust.as_ref().map_or(Security::NONE, |trust| trust.security.clone())
     }

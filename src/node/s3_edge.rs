@@ -38,7 +38,7 @@ use cairn_types::{ClusterId, NodeId};
 
 use super::console_port::ConsoleListener;
 use super::disk_orders::OrderSender;
-use super::jobs::{gateway_jobs, replicator_jobs};
+use super::jobs::{gateway_jobs, problem_sources, replicator_jobs};
 use super::local_disks::LocalDisks;
 use super::minio_pages::ProcessPages;
 use super::process::{Process, Stop};
@@ -317,7 +317,8 @@ fn start_jobs(
         runner.start(&context.tasks, Seat::Gateway(model.objects().session().clone()), job);
     }
     let purpose = if replicator.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
-    let overview = Arc::new(Overview::new(model.metadata().clone(), all_jobs, purpose));
+    let sources = problem_sources(model, node, &all_jobs);
+    let overview = Arc::new(Overview::new(model.metadata().clone(), all_jobs, purpose).with_sources(sources));
     let jobs =
         ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets::new(model.clone()))) };
     Jobs { runner, overview, stop_replicator: replicator.map(|regions| start_replicator(context, regions, jobs)) }

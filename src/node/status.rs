@@ -2,7 +2,12 @@
 //! node that does not answer in time counts as down.
 
 mod lines;
+mod links;
+mod members;
 mod needed_voter;
+mod processes;
+mod space;
+mod symptoms;
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +18,7 @@ use async_trait::async_trait;
 use cairn_admin_listener::{ClusterVerdict, Detail, HealPage, JobLine, StatusPage, StatusSource, obstacles};
 use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
 use cairn_catalog::rows;
-use cairn_jobs::Overview;
+use cairn_jobs::{Overview, Problem, ProblemKind};
 use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
@@ -21,9 +26,12 @@ use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
 use cairn_types::{DiskId, GroupId, NodeId, ShardId};
 
 use self::lines::Responses;
+use self::processes::OwnProblems;
 use super::process::Process;
 
+pub(super) use self::links::LinkProblems;
 pub(super) use self::needed_voter::ShardsInNeed;
+pub(super) use self::processes::ProcessProblems;
 pub(super) use self::verdict::metadata_obstacle;
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);
@@ -42,10 +50,11 @@ pub(crate) struct ClusterStatus {
     local: Option<(NodeId, Arc<dyn FragmentService>)>,
     /// Set only in gateways and `cairn server`.
     jobs: OnceLock<Arc<Overview>>,
+    own: OwnProblems,
 }
 
 impl ClusterStatus {
-    /// `local` is the storage node of this process, if it has one.
+    /// Also starts to watch this process for problems. `local` is the storage node of this process, if it has one.
     pub(crate) fn new(
         process: &Process,
         client: MetadataClient,
@@ -54,6 +63,7 @@ impl ClusterStatus {
         let context = process.context.clone();
         Self {
             transport: Arc::new(HttpTransport::new(context.clone(), process.security())),
+            own: OwnProblems::watch(process, client.clone()),
             context,
             client,
             local,
@@ -65,11 +75,16 @@ impl ClusterStatus {
         self.jobs.get_or_init(|| overview);
     }
 
-    async fn jobs(&self, detail: Detail, deadline: Instant) -> Option<Vec<JobLine>> {
-        let overview = self.jobs.get()?;
+    /// Returns the jobs, and the problems that the jobs and the standing rules report.
+    async fn jobs(&self, detail: Detail, deadline: Instant) -> (Vec<JobLine>, Vec<Problem>) {
+        let Some(overview) = self.jobs.get() else {
+            let text = "only a gateway knows the problems of jobs, rules and other processes: ask one for its status";
+            return (Vec::new(), vec![Problem::notice(ProblemKind::Unknown, text)]);
+        };
         let list = async { if detail == Detail::Brief { overview.list_recent().await } else { overview.list().await } };
-        let jobs = self.context.clock.until(deadline, list).await.ok()?.ok()?;
-        Some(jobs.into_iter().map(JobLine::from).collect())
+        let jobs = self.context.clock.until(deadline, list).await.ok().and_then(Result::ok);
+        let problems = overview.problems(jobs.as_deref(), deadline).await;
+        (jobs.into_iter().flatten().map(JobLine::from).collect(), problems)
     }
 
     /// Returns the readable disks and their openings, as the storage nodes report them.
@@ -226,16 +241,25 @@ impl StatusSource for ClusterStatus {
         let map = map.ok().flatten().map(|(_, map)| map);
         let is_whole = degraded_blobs == Some(0) && degraded_versions == Some(0);
         let proven = map.as_ref().zip(live).filter(|_| is_whole);
+        let nodes = lines::nodes(&members, &responses);
+        let (jobs, mut reported) = jobs;
+        reported.extend(self.own.list(&nodes));
+        reported.extend(members::of_full_devices(&responses));
+        reported.extend(
+            format.iter().filter_map(|root| members::of_upgrade(&members, root.format, self.context.clock.wall())),
+        );
         StatusPage {
+            space: map.as_ref().map(|map| space::usable(map, &nodes, &disks)),
             disks_may_fail: proven.and_then(|(map, live)| lines::disks_may_fail(map, &live, &responses)),
             // The admin listener derives them from the other fields.
             problems: Vec::new(),
+            notices: Vec::new(),
             cluster: cluster.as_ref().map(|row| row.cluster.to_string()),
             unfinished_restore: cluster
                 .as_ref()
                 .and_then(|row| Some(row.unfinished_restore()?.backup_taken.to_string())),
             region: cluster.map(|row| row.region_name),
-            nodes: lines::nodes(&members, &responses),
+            nodes,
             groups: map.as_ref().map(|map| lines::groups(map, &disks)),
             pools: map.map(|map| lines::pools(map, &disks, &responses)).unwrap_or_default(),
             disks,
@@ -244,7 +268,8 @@ impl StatusSource for ClusterStatus {
             degraded_blobs,
             obstacles: summary.as_ref().map(obstacles).unwrap_or_default(),
             garbage_rows: garbage,
-            jobs: jobs.unwrap_or_default(),
+            jobs,
+            reported,
             diverged_shards: lines::diverged_shards(&responses),
             upgrade: format.ok().and_then(|root| lines::upgrade(&root, &members, &responses)),
         }

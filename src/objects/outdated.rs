@@ -17,7 +17,7 @@ use std::sync::Arc;
 use cairn_catalog::query::{ListRuns, ListedRun, RunBlobs};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
@@ -31,6 +31,13 @@ use crate::limits::{
 use crate::objects::Objects;
 
 struct ReencodeJob(Objects);
+
+impl ProblemSource for ReencodeJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
+}
 
 impl Job for ReencodeJob {
     fn plan(&self) -> Plan {

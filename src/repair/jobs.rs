@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::command::SWEEP_JOB;
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::boxed;
 use cairn_types::NodeId;
 use futures::lock::Mutex;
@@ -45,6 +45,13 @@ struct GarbageJob {
     snapshot: Mutex<Option<GarbageSnapshot>>,
 }
 
+impl ProblemSource for GarbageJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
+}
+
 impl Job for GarbageJob {
     fn plan(&self) -> Plan {
         self.collector.plan("collect", RunsOn::OldestGateway, GARBAGE_TURN_MAX)
@@ -75,6 +82,13 @@ impl Job for GarbageJob {
 struct SweepJob {
     collector: Collector,
     disks: Mutex<OwnDisks>,
+}
+
+impl ProblemSource for SweepJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
 }
 
 impl Job for SweepJob {

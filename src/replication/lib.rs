@@ -10,6 +10,7 @@ pub mod destinations;
 pub mod homes;
 pub mod limits;
 pub mod link;
+pub mod problems;
 pub mod regions;
 pub mod remote;
 mod replication;

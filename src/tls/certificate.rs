@@ -109,7 +109,7 @@ impl CertificateFacts {
 }
 
 /// Returns the expiry time of a DER-encoded certificate. The certificate may come from any issuer.
-pub(crate) fn expiry_of(der: &[u8]) -> Option<UnixMillis> {
+pub fn expiry_of(der: &[u8]) -> Option<UnixMillis> {
     let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
     Some(millis(certificate.validity().not_after))
 }

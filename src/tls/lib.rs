@@ -29,7 +29,7 @@ use rustls::crypto::CryptoProvider;
 use tokio::io::{AsyncRead, BufReader};
 
 pub use authority::{Authority, CertificateOrder, IssueError, Issued};
-pub use certificate::{CertificateFacts, Identity, Serial, Untrusted};
+pub use certificate::{CertificateFacts, Identity, Serial, Untrusted, expiry_of};
 pub use credentials::{
     AUTHORITIES_FILE, CERTIFICATE_FILE, CertifiedPeer, Credentials, ExpectedName, KEY_FILE, KnownPeers,
 };

@@ -57,21 +57,22 @@ pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
                 disk.directory.clone(),
                 gib(disk.capacity_bytes),
                 gib(disk.used_bytes),
+                disk.free_bytes.map_or_else(|| "-".to_owned(), gib),
                 state(disk),
             ]
         };
         if disks.iter().all(|disk| disk.label.is_empty()) {
             return table(
-                ["DISK", "NODE", "DIRECTORY", "GIB", "USED", "STATE"],
+                ["DISK", "NODE", "DIRECTORY", "GIB", "USED", "FREE", "STATE"],
                 &disks.iter().map(row).collect::<Vec<_>>(),
             );
         }
         let rows = disks.iter().map(|disk| {
-            let [number, node, directory, size, used, state] = row(disk);
+            let [number, node, directory, size, used, free, state] = row(disk);
             let label = if disk.label.is_empty() { "-" } else { &disk.label };
-            [number, node, directory, size, used, label.to_owned(), state]
+            [number, node, directory, size, used, free, label.to_owned(), state]
         });
-        table(["DISK", "NODE", "DIRECTORY", "GIB", "USED", "LABEL", "STATE"], &rows.collect::<Vec<_>>())
+        table(["DISK", "NODE", "DIRECTORY", "GIB", "USED", "FREE", "LABEL", "STATE"], &rows.collect::<Vec<_>>())
     })
 }
 
@@ -156,6 +157,7 @@ mod tests {
             takes_writes: true,
             capacity_bytes: 0,
             used_bytes: 0,
+            free_bytes: None,
             places,
             places_not_whole: 0,
             left_bytes: 0,

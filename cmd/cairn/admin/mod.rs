@@ -68,10 +68,7 @@ pub(crate) fn command() -> Command {
         .about("Shows and manages a cluster")
         .subcommand_required(true)
         .after_help(KEY_HELP)
-        .subcommand(
-            api_command("status", "Shows nodes, disks, shards and redundancy, and what needs attention")
-                .arg(check_argument()),
-        )
+        .subcommand(api_command("status", "Shows what needs attention, and the usable space").args(status::arguments()))
         .subcommand(api_command("collect", "Frees the space of deleted objects now, and shows how much was done"))
         .subcommand(heal::command())
         .subcommand(job::command())
@@ -137,19 +134,9 @@ pub(crate) fn command() -> Command {
         )
 }
 
-fn check_argument() -> Arg {
-    Arg::new("check")
-        .long("check")
-        .action(ArgAction::SetTrue)
-        .help("exit with status 1 if something needs attention, and with 0 otherwise")
-}
-
 pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
     match matches.subcommand().expect("clap requires a subcommand") {
-        ("status", matches) => signed(matches, |client, output| {
-            let page = status::status(client, output)?;
-            if matches.get_flag("check") { status::check(&page) } else { Ok(()) }
-        }),
+        ("status", matches) => signed(matches, |client, output| status::run(client, output, matches)),
         ("heal", matches) => match matches.subcommand().expect("clap requires a subcommand") {
             ("verify", matches) => {
                 signed(matches, |client, output| heal::verify(client, output, matches.get_flag("read")))

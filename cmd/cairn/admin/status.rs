@@ -3,22 +3,42 @@
 use std::fmt::{self, Write as _};
 
 use anyhow::{Result, bail};
-use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, PoolLine, ShardLine, ShowStatus, StatusPage, problems};
+use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, ShowStatus, StatusPage};
 use cairn_placement::disks_text;
-use cairn_text::output::{OutputFormat, gib};
+use cairn_text::output::{OutputFormat, gib, printable};
+use clap::{Arg, ArgAction, ArgMatches};
 
 use super::signed_client::SignedClient;
 
-/// Prints the status of the cluster, and returns it.
-pub(super) fn status(client: &SignedClient, output: OutputFormat) -> Result<StatusPage> {
-    let page = status_page(client)?;
-    output.print(&page, text)?;
-    Ok(page)
+pub(super) fn arguments() -> [Arg; 2] {
+    let check = Arg::new("check")
+        .long("check")
+        .value_name("SCOPE")
+        .num_args(0..=1)
+        .value_parser(["all", "cluster"])
+        .default_missing_value("all")
+        .help(
+            "exit with status 1 if something needs attention. `--check=cluster` counts only the problems that should \
+             stop a rolling restart",
+        );
+    let verbose = Arg::new("verbose").long("verbose").action(ArgAction::SetTrue);
+    [check, verbose.help("also show the nodes, disks and shards")]
+}
+
+pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+    let mut page = status_page(client)?;
+    // Release 0.1.0 does not list the problems itself.
+    if page.problems.is_empty() && page.notices.is_empty() {
+        page.list_problems();
+    }
+    output.print(&page, if matches.get_flag("verbose") { verbose_text } else { text })?;
+    matches.get_one::<String>("check").map_or(Ok(()), |scope| check(&page, scope))
 }
 
 /// Fails if an operator must act. The error lists all the reasons.
-pub(super) fn check(page: &StatusPage) -> Result<()> {
-    let found: Vec<String> = problems(page).into_iter().map(|problem| problem.text).collect();
+fn check(page: &StatusPage, scope: &str) -> Result<()> {
+    let counted = page.problems.iter().filter(|problem| scope == "all" || problem.concerns_cluster());
+    let found: Vec<String> = counted.map(|problem| printable(&problem.text)).collect();
     if found.is_empty() {
         return Ok(());
     }
@@ -36,9 +56,32 @@ fn text(page: &StatusPage) -> String {
     text
 }
 
+fn verbose_text(page: &StatusPage) -> String {
+    let mut text = text(page);
+    details(page, &mut text).expect("a String write cannot fail");
+    text
+}
+
 fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
-    let or_unknown = |text: &Option<String>| text.clone().unwrap_or_else(unknown);
-    writeln!(to, "cluster {} in {}", or_unknown(&page.cluster), or_unknown(&page.region))?;
+    match page.problems.len() {
+        0 => writeln!(to, "nothing needs attention")?,
+        1 => writeln!(to, "1 problem needs attention")?,
+        count => writeln!(to, "{count} problems need attention")?,
+    }
+    summary(page, to)?;
+    list("needs attention", &page.problems, to)?;
+    list("notices", &page.notices, to)
+}
+
+/// Writes the few figures that follow the verdict.
+fn summary(page: &StatusPage, to: &mut String) -> fmt::Result {
+    match &page.space {
+        Some(space) => {
+            writeln!(to, "usable space: {} GiB free of {} GiB", gib(space.free_bytes), gib(space.total_bytes))?
+        }
+        None => writeln!(to, "usable space: unknown")?,
+    }
+    page.pools.iter().try_for_each(|line| pool(line, to))?;
     if let Some(upgrade) = &page.upgrade {
         let state = if upgrade.can_roll_back {
             "the old release can still come back"
@@ -48,30 +91,28 @@ fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
         writeln!(to, "the upgrade to release {} is not finished: {state}", upgrade.release)?;
         writeln!(to, "fixes that need the new format wait until then: docs/reference/changed-answers.md lists them")?;
     }
+    Ok(())
+}
+
+fn list(title: &str, lines: &[ProblemLine], to: &mut String) -> fmt::Result {
+    if !lines.is_empty() {
+        writeln!(to, "\n{title}:")?;
+    }
+    lines.iter().try_for_each(|line| writeln!(to, "- {}", printable(&line.text)))
+}
+
+fn details(page: &StatusPage, to: &mut String) -> fmt::Result {
+    let or_unknown = |text: &Option<String>| text.clone().unwrap_or_else(unknown);
+    writeln!(to, "\ncluster {} in {}", or_unknown(&page.cluster), or_unknown(&page.region))?;
     page.nodes.iter().try_for_each(|line| node(line, to))?;
     page.disks.iter().try_for_each(|line| disk(line, to))?;
-    page.pools.iter().try_for_each(|line| pool(line, to))?;
     page.shards.iter().try_for_each(|line| shard(line, to))?;
-    // This is no problem of the cluster: the mistake of a bucket's owner must not make `--check` fail.
-    for job in page.jobs.iter().filter(|job| !job.failed_buckets.is_empty()) {
-        writeln!(to, "the job {} fails for some buckets: see `cairn admin job list`", job.name)?;
-        for (bucket, reason) in &job.failed_buckets {
-            writeln!(to, "  {bucket}: {reason}")?;
-        }
-    }
     if let Some(groups) = &page.groups {
         writeln!(to, "placement groups with a disk down or gone: {} of {}", groups.impaired, groups.all)?;
     }
     writeln!(to, "blobs below full redundancy: {}", count(page.degraded_blobs))?;
     writeln!(to, "versions and parts with a fragment noted as lost: {}", count(page.degraded_versions))?;
-    writeln!(to, "garbage rows to collect: {}", count(page.garbage_rows))?;
-    let found = problems(page);
-    if found.is_empty() {
-        let jobs_fail = page.jobs.iter().any(|job| !job.failed_buckets.is_empty());
-        return writeln!(to, "{}nothing needs attention", if jobs_fail { "apart from the failing jobs, " } else { "" });
-    }
-    writeln!(to, "\nneeds attention:")?;
-    found.iter().try_for_each(|problem| writeln!(to, "- {}", problem.text))
+    writeln!(to, "garbage rows to collect: {}", count(page.garbage_rows))
 }
 
 fn node(line: &NodeLine, to: &mut String) -> fmt::Result {
@@ -85,8 +126,14 @@ fn disk(line: &DiskLine, to: &mut String) -> fmt::Result {
     match line.state.as_str() {
         "down" | "missing" => writeln!(to, ", {} GiB", gib(line.capacity_bytes)),
         _ => {
-            let (used, capacity) = (gib(line.used_bytes), gib(line.capacity_bytes));
-            writeln!(to, ", {used} of {capacity} GiB, {} GiB in {} fragments", gib(line.live_bytes), line.fragments)
+            let free = gib(line.free_bytes);
+            let capacity = gib(line.capacity_bytes);
+            writeln!(
+                to,
+                ", {free} GiB free of {capacity} GiB, {} GiB in {} fragments",
+                gib(line.live_bytes),
+                line.fragments
+            )
         }
     }
 }
@@ -123,10 +170,10 @@ fn unknown() -> String {
 
 #[cfg(test)]
 mod tests {
-    use cairn_admin_listener::GroupCounts;
+    use cairn_admin_listener::{GroupCounts, UsableSpace};
     use cairn_types::GIB;
 
-    use super::{DiskLine, MemberLine, NodeLine, ShardLine, StatusPage, text};
+    use super::{DiskLine, MemberLine, NodeLine, ProblemLine, ShardLine, StatusPage, check, text, verbose_text};
 
     fn disk(disk: u64, state: &str) -> DiskLine {
         DiskLine {
@@ -150,11 +197,8 @@ mod tests {
         let members = [(1, Some(0)), (2, Some(7)), (3, None)];
         let member = |(node, lag_entries)| MemberLine { node, lag_entries, ..MemberLine::default() };
         let members = members.map(member);
-        let page = StatusPage {
-            disks_may_fail: None,
-            problems: Vec::new(),
-            unfinished_restore: None,
-            pools: Vec::new(),
+        let mut page = StatusPage {
+            space: Some(UsableSpace { free_bytes: 3 * GIB, total_bytes: 4 * GIB }),
             cluster: Some("c1".to_owned()),
             region: Some("us-east-1".to_owned()),
             nodes: vec![NodeLine {
@@ -169,34 +213,56 @@ mod tests {
             groups: Some(GroupCounts { all: 60, impaired: 12 }),
             degraded_versions: Some(3),
             degraded_blobs: Some(5),
-            obstacles: Vec::new(),
-            garbage_rows: None,
-            jobs: Vec::new(),
-            diverged_shards: Vec::new(),
-            upgrade: None,
+            ..StatusPage::default()
         };
+        page.list_problems();
         let lines = [
-            "cluster c1 in us-east-1",
-            "node    4  up       storage          storage-1 at 10.0.0.4:7000",
-            "disk    1  active   on node 4 at /mnt/1, 2.0 of 8.0 GiB, 1.0 GiB in 700 fragments",
-            "disk    2  down     on node 4 at /mnt/2, 8.0 GiB",
-            "shard   0  led by node 1, members 1, 2 (lacks 7 entries), 3 (lag unknown)",
-            "placement groups with a disk down or gone: 12 of 60",
-            "blobs below full redundancy: 5",
-            "versions and parts with a fragment noted as lost: 3",
-            "garbage rows to collect: unknown",
+            "2 problems need attention",
+            "usable space: 3.0 GiB free of 4.0 GiB",
             "",
             "needs attention:",
             "- disk 2 on node 4 cannot be reached, because its node does not answer",
             "- 5 blobs are below full redundancy: `cairn admin heal status` says what they need",
         ];
         assert_eq!(text(&page).lines().collect::<Vec<_>>(), lines);
+        let details = [
+            "",
+            "cluster c1 in us-east-1",
+            "node    4  up       storage          storage-1 at 10.0.0.4:7000",
+            "disk    1  active   on node 4 at /mnt/1, 6.0 GiB free of 8.0 GiB, 1.0 GiB in 700 fragments",
+            "disk    2  down     on node 4 at /mnt/2, 8.0 GiB",
+            "shard   0  led by node 1, members 1, 2 (lacks 7 entries), 3 (lag unknown)",
+            "placement groups with a disk down or gone: 12 of 60",
+            "blobs below full redundancy: 5",
+            "versions and parts with a fragment noted as lost: 3",
+            "garbage rows to collect: unknown",
+        ];
+        assert_eq!(verbose_text(&page).lines().skip(lines.len()).collect::<Vec<_>>(), details);
+    }
+
+    fn line(scope: &str, text: &str) -> Vec<ProblemLine> {
+        vec![ProblemLine { kind: "any".to_owned(), scope: scope.to_owned(), text: text.to_owned() }]
+    }
+
+    #[test]
+    fn each_form_of_the_check_fails_for_its_own_scope() {
+        let passes = |page: StatusPage| ["all", "cluster"].map(|scope| check(&page, scope).is_ok());
+        assert_eq!(passes(StatusPage { notices: line("notice", "a"), ..StatusPage::default() }), [true, true]);
+        assert_eq!(passes(StatusPage { problems: line("other", "a"), ..StatusPage::default() }), [false, true]);
+        assert_eq!(passes(StatusPage { problems: line("cluster", "a"), ..StatusPage::default() }), [false, false]);
+        assert_eq!(passes(StatusPage { problems: line("", "of 0.2.0"), ..StatusPage::default() }), [false, false]);
+    }
+
+    #[test]
+    fn the_text_of_a_problem_cannot_add_a_line_or_control_the_terminal() {
+        let page = StatusPage { problems: line("other", "a\nb\u{1b}[2J"), ..StatusPage::default() };
+        assert!(text(&page).ends_with("- a\\nb\\u{1b}[2J\n"), "{}", text(&page));
     }
 
     #[test]
     fn missing_answers_are_shown_as_unknown() {
-        let text = text(&StatusPage::default());
-        assert!(text.starts_with("cluster unknown in unknown\n"), "{text}");
+        let text = verbose_text(&StatusPage::default());
+        assert!(text.contains("usable space: unknown\n") && text.contains("cluster unknown in unknown\n"), "{text}");
         assert!(
             text.contains(
                 "blobs below full redundancy: unknown\nversions and parts with a fragment noted as lost: unknown"

@@ -59,7 +59,8 @@ impl Declarations {
         };
         let (head, members) = (&lines[0], lines[1..].iter());
         let shape = if head.code.starts_with("pub struct") {
-            Shape::Object(members.map(|line| field(line, &head.attributes)).collect())
+            let sent = members.filter(|line| !line.attributes.contains("serde(skip)"));
+            Shape::Object(sent.map(|line| field(line, &head.attributes)).collect())
         } else if head.code.starts_with("pub enum") {
             Shape::Choice(members.map(|line| variant(line, &head.attributes)).collect())
         } else {

@@ -1,7 +1,7 @@
 //! The job `log-targets`: names the buckets whose logs cannot be delivered. Each gateway has its own lines, so one
 //! gateway asks the targets on behalf of all.
 
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, buckets_with_logs};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_logs};
 use cairn_runtime::boxed;
 use cairn_s3::logging::DOCUMENT;
 
@@ -11,6 +11,13 @@ use crate::logs::label;
 use crate::target::Target;
 
 pub(crate) struct TargetCheckJob(pub(crate) BucketLogs);
+
+impl ProblemSource for TargetCheckJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
+}
 
 impl Job for TargetCheckJob {
     fn plan(&self) -> Plan {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::ReaderKind;
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, buckets_with_logs};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_logs};
 use cairn_metadata::MetadataError;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ConfigVersion};
@@ -96,6 +96,13 @@ impl JournalJob {
             }
         }
         *self.next_sweep.lock() = Some(self.logs.clock().now() + CHECK_PAUSE);
+    }
+}
+
+impl ProblemSource for JournalJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
     }
 }
 

@@ -8,7 +8,7 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::identity::check_name;
 use crate::command::{JobOrder, OrderJob, PutJobPlace, ReportJob};
-use crate::format::LIFECYCLE_FORMAT;
+use crate::format::{LIFECYCLE_FORMAT, PROBLEMS_FORMAT};
 use crate::keys::{
     bucket_key, job_key, job_part_key, job_place_key, job_report_key, node_key, prefix_range, replicators_key,
     ruled_bucket_key,
@@ -47,7 +47,9 @@ pub(super) fn report<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ReportJ
     let mut job = register(draft, &command.job)?;
     let key = job_report_key(&command.job, command.worker);
     let mut row = JobReportRow { first_reported: draft.now, reported: draft.now, ..command.report.clone() };
-    if let Some(earlier) = draft.get::<JobReportRow>(&key)? {
+    let earlier = draft.get::<JobReportRow>(&key)?;
+    let troubled_since = earlier.as_ref().and_then(|earlier| earlier.troubled_since);
+    if let Some(earlier) = earlier {
         row.first_reported = earlier.first_reported;
         // A process that has just started knows nothing of earlier passes.
         if row.last_success.is_none() && row.last_failure.is_none() {
@@ -62,6 +64,13 @@ pub(super) fn report<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ReportJ
     // A worker's clock that runs ahead must not hide that the job is overdue.
     row.last_success = row.last_success.map(|at| at.min(draft.now));
     row.advanced = row.advanced.map(|at| at.min(draft.now));
+    if draft.has_reached(PROBLEMS_FORMAT)? {
+        let is_troubled = row.failing || !row.failed_buckets.is_empty();
+        // Before its first pass has ended, a new process does not know whether the buckets still fail.
+        let is_unproven = command.report.last_success.is_none();
+        row.troubled_since =
+            if is_troubled { troubled_since.or(Some(draft.now)) } else { troubled_since.filter(|_| is_unproven) };
+    }
     draft.put(key, &row);
     if row.workers > 0 && row.served > job.served {
         job.served = job.served.max(served_by_all(draft, command)?.min(job.requested));

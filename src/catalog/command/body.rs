@@ -543,7 +543,7 @@ commands! {
 
         /// Stores the state of a background job in one process.
         98 => ReportJob(Box<ReportJob>),
-            shard: Root, session: Optional, format: LIFECYCLE_FORMAT, roles: [Storage, Gateway],
+            shard: Root, session: Optional, format: LIFECYCLE_FORMAT, roles: [Metadata, Storage, Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: job::report;
 

@@ -6,8 +6,11 @@ use cairn_types::record::{record, record_enum};
 
 use crate::rows::JobReportRow;
 
-/// The name of the only job that storage nodes may report.
+/// The name of the only job that storage nodes run.
 pub const SWEEP_JOB: &str = "sweep";
+
+/// The name under which each process reports its own problems, as the worker with its node's id. No job has this name.
+pub const PROCESSES_JOB: &str = "processes";
 
 record_enum! {
     pub enum JobOrder {
@@ -30,7 +33,7 @@ record! {
     /// Replaces a worker's report. If the report lacks a success, a failure or counts, the earlier ones stay.
     pub struct ReportJob {
         1 => pub job: String,
-        /// The id of a storage node if `report.workers` is 0. Otherwise a number below `report.workers`.
+        /// The id of a node if `report.workers` is 0. Otherwise a number below `report.workers`.
         2 => pub worker: u64,
         /// The epoch of the roster of replicators that gave the sender its work; 0 for other senders.
         3 => pub epoch: u64,

@@ -53,7 +53,7 @@ pub use identity::{
     PutIdentityDocument, PutUser, VersionCheck,
 };
 pub use import::{ImportVersion, KeepTombstones, RemoveImport};
-pub use job::{JobOrder, OrderJob, PutJobPlace, ReportJob, SWEEP_JOB};
+pub use job::{JobOrder, OrderJob, PROCESSES_JOB, PutJobPlace, ReportJob, SWEEP_JOB};
 pub use lifecycle::{
     ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, HeadPosition,
 };

@@ -693,6 +693,8 @@ fn jobs(golden: &mut Golden, bucket: BucketId) {
         ..Default::default()
     };
     golden.row("job report", job_report_key("walk", 1), report);
+    let troubled = JobReportRow { failing: true, troubled_since: Some(UnixMillis(3)), ..Default::default() };
+    golden.row("job report that fails", job_report_key("walk", 2), troubled);
     let ruled = RuledBucketRow { documents: vec!["lifecycle".into()], ..Default::default() };
     golden.row("ruled bucket", ruled_bucket_key(bucket), ruled);
 }

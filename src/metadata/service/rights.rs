@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cairn_catalog::command::{Command, CommandBody, RegisterDisk, RegisterNode, SWEEP_JOB};
+use cairn_catalog::command::{Command, CommandBody, PROCESSES_JOB, RegisterDisk, RegisterNode, SWEEP_JOB};
 use cairn_catalog::query::{Members, Query, Roster};
 use cairn_catalog::rows::{DiskState, NodeProfile};
 use cairn_rpc::{Caller, Failure};
@@ -93,8 +93,10 @@ pub(super) fn check_command(caller: &Caller, command: &Command) -> Result<(), Fa
     match body {
         CommandBody::OpenSession(open) if is_node => caller.require_node(open.node),
         CommandBody::RecordGeneration(start) => caller.require_node(start.node),
-        CommandBody::ReportJob(sent) if caller.identity().is_some_and(|identity| identity.role() == Storage) => {
-            caller.require(sent.job == SWEEP_JOB && sent.report.workers == 0, "report this job")?;
+        CommandBody::ReportJob(sent) if caller.identity().is_some_and(|identity| identity.role() != Gateway) => {
+            let sweeps = caller.identity().is_some_and(|identity| identity.role() == Storage);
+            let is_own_job = sent.job == PROCESSES_JOB || sweeps && sent.job == SWEEP_JOB;
+            caller.require(is_own_job && sent.report.workers == 0, "report this job")?;
             caller.require_node(NodeId(sent.worker))
         }
         CommandBody::RegisterNode(register) => {

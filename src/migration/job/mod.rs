@@ -19,7 +19,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::SOURCE_DOCUMENT;
 use cairn_imports::ImportError;
 use cairn_imports::progress::{Holder, JOB};
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn, buckets_with_document};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_document};
 use cairn_metadata::MetadataError;
 use cairn_model::Model;
 use cairn_model::admin::AdminError;
@@ -49,6 +49,13 @@ pub struct MigrateJob {
 impl MigrateJob {
     pub fn new(model: Model, regions: Arc<dyn OtherRegions>) -> Self {
         Self { deliverer: Deliverer::new(model.clone(), regions), model }
+    }
+}
+
+impl ProblemSource for MigrateJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
     }
 }
 

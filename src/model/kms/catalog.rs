@@ -9,7 +9,7 @@ use cairn_catalog::query::{FindIdentityDocument, ListIdentityDocuments};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row, TransitKey};
 use cairn_encryption::{UnwrapError, WrappingKey};
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, WriterSession};
 use cairn_runtime::{Context, boxed};
 use cairn_types::{AccountId, UnixMillis};
@@ -422,6 +422,13 @@ fn named(error: KeyError, id: &KeyId) -> KeyError {
 
 /// Removes the keys that are due for deletion. Several gateways may do so at once.
 pub(crate) struct KeyDeletionJob(pub(crate) Arc<KeyCatalog>);
+
+impl ProblemSource for KeyDeletionJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
+}
 
 impl Job for KeyDeletionJob {
     fn plan(&self) -> Plan {

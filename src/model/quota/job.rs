@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use cairn_catalog::format::QUOTA_FORMAT;
 use cairn_catalog::query::{ListAccounts, ListBuckets};
 use cairn_catalog::rows::{Quota, QuotaHolder};
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, Route, quota};
 use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, HasKind, ShardId};
@@ -18,6 +18,13 @@ use crate::Model;
 use crate::limits::{BUCKETS_PER_QUERY, QUOTA_ACCOUNTS_PER_QUERY, QUOTA_CHECK_OVERDUE_AFTER, QUOTA_CHECK_PAUSE};
 
 pub struct QuotaJob(pub Model);
+
+impl ProblemSource for QuotaJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
+}
 
 impl Job for QuotaJob {
     fn plan(&self) -> Plan {

@@ -11,7 +11,7 @@ use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
 use cairn_catalog::query::{GetUsagePeriods, ListUsageLines};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{Hour, PendingPeriod, UsageLine, UsagePeriod};
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::boxed;
 
@@ -23,6 +23,13 @@ use crate::limits::USAGE_KEPT_HOURS;
 pub struct UsageJob {
     model: Model,
     format: MeteringFormat,
+}
+
+impl ProblemSource for UsageJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
 }
 
 impl Job for UsageJob {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use cairn_catalog::format::SHARED_REMOVALS_FORMAT;
 use cairn_catalog::query::{Exported, ListedRemoval, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName};
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::boxed;
 use cairn_types::{ShardId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -31,6 +31,13 @@ use crate::site::{LocalBucket, SiteError, reason};
 
 /// Runs the janitor once in each period.
 pub struct JanitorJob(pub Replication);
+
+impl ProblemSource for JanitorJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
+}
 
 impl Job for JanitorJob {
     /// The first pass runs soon after the start, because a replicator may be restarted more often than once a day.

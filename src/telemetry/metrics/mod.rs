@@ -10,6 +10,7 @@ mod table;
 
 use std::fs;
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Result, anyhow};
 use cairn_directories::release;
@@ -24,16 +25,23 @@ pub use self::page::Page;
 pub use self::reference::reference;
 
 static VALUES: LazyLock<Values> = LazyLock::new(Values::default);
+static IS_RECORDING: AtomicBool = AtomicBool::new(false);
 
 /// Starts recording metrics. Call this first: a component that was built before this call records nothing.
 pub fn start(clock: &Clock, role: &'static str) -> Result<()> {
     metrics::set_global_recorder(&*VALUES).map_err(|error| anyhow!("cannot record metrics: {error}"))?;
     gauges::enable();
+    IS_RECORDING.store(true, Ordering::Relaxed);
     let release = release::own().info();
     metrics::gauge!("cairn_release_format").set(release.format.0);
     metrics::gauge!("cairn_build_info", "release" => release.name, "role" => role).set(1);
     metrics::gauge!("process_start_time_seconds").set(clock.wall().seconds() as f64);
     Ok(())
+}
+
+/// Returns whether [`start`] was called. It never is in a simulation.
+pub fn is_recording() -> bool {
+    IS_RECORDING.load(Ordering::Relaxed)
 }
 
 /// Reads all metrics of this process.

@@ -28,6 +28,17 @@ impl Page {
         }
     }
 
+    /// Returns the sums of a counter or gauge for each value of `label`. A series without that label counts under "".
+    pub fn sums(&self, name: &str, label: &str) -> BTreeMap<String, f64> {
+        let mut sums = BTreeMap::<String, f64>::new();
+        for (labels, value) in self.0.get(name).into_iter().flatten() {
+            if let Value::Number(number) = value {
+                *sums.entry(labels.value_of(label).unwrap_or_default().to_owned()).or_default() += number;
+            }
+        }
+        sums
+    }
+
     /// Adds a value. If the metric already has a value with the same labels, the larger value is kept. For example,
     /// each disk adds its own `cairn_limit_used`, and the page shows the value of the busiest disk.
     pub(super) fn add(&mut self, name: &str, labels: Labels, value: f64) {
@@ -85,6 +96,11 @@ impl Display for Page {
 pub(super) struct Labels(Vec<String>);
 
 impl Labels {
+    /// Returns the value of a label, with its escapes.
+    fn value_of(&self, name: &str) -> Option<&str> {
+        self.0.iter().find_map(|pair| pair.strip_prefix(name)?.strip_prefix("=\"")?.strip_suffix('"'))
+    }
+
     fn with(mut self, name: &str, value: &str) -> Self {
         let escaped = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         self.0.push(format!("{name}=\"{escaped}\""));

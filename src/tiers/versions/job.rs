@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
@@ -73,6 +73,13 @@ impl TierChore {
             Chore::Audit => "comparison",
         };
         format!("tier {} ({chore})", self.tier)
+    }
+}
+
+impl ProblemSource for TierJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_jobs::{Job, JobError, Pass, Plan, RunsOn};
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::boxed;
 use futures::future::join_all;
 
@@ -12,6 +12,13 @@ use crate::limits::{TRANSIT_CHECK_OVERDUE_AFTER, TRANSIT_CHECK_PAUSE};
 /// Tests the login at each key service, and renews fixed tokens. Without this job, the token of an idle cluster would
 /// expire, and the caches would hide an outage from the operator until requests fail.
 pub(crate) struct ServiceCheckJob(pub(crate) Arc<KeyCatalog>);
+
+impl ProblemSource for ServiceCheckJob {
+    #[boxed]
+    async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+        Ok(inquiry.job_failures())
+    }
+}
 
 impl Job for ServiceCheckJob {
     fn plan(&self) -> Plan {

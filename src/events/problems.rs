@@ -1,0 +1,89 @@
+//! Reports events that are late or lost. The readers' rows hold all facts, so this works without a replicator too.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use cairn_catalog::query::ListedReader;
+use cairn_catalog::rows::ReaderKind;
+use cairn_jobs::limits::PROBLEMS_PER_SOURCE_MAX;
+use cairn_jobs::{Inquiry, JobError, Problem, ProblemKind};
+use cairn_model::Model;
+use cairn_types::UnixMillis;
+
+use crate::limits::{HOLD_REPORTED_AFTER, LOSS_REPORTED_FOR};
+use crate::source::Source;
+use crate::target::shown_name;
+
+pub(crate) async fn find(model: &Model, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
+    if inquiry.job.is_none() || inquiry.is_unused() {
+        return Ok(Vec::new());
+    }
+    let mut readers = model.metadata().readers_of_kind(ReaderKind::Notification, None, inquiry.deadline).await?;
+    readers.sort_by_key(|(_, reader)| Reverse(reader.lag.oldest.map(|oldest| inquiry.now.since(oldest))));
+    let mut troubles = Vec::new();
+    for judge in [of_loss, of_delay] {
+        let found = readers.iter().filter_map(|(_, reader)| Some((reader, judge(reader, inquiry.now)?)));
+        // Each bucket's name costs a query.
+        troubles.extend(found.take(PROBLEMS_PER_SOURCE_MAX));
+    }
+    let mut problems = Vec::new();
+    let mut named = BTreeSet::new();
+    for (reader, problem) in troubles {
+        let bucket = Source::of_reader(model, reader).await?.full_name();
+        let problem = Problem { text: format!("bucket {bucket}: {}", problem.text), ..problem };
+        // A bucket has a reader in each of its shards.
+        if !problems.contains(&problem) {
+            named.extend((!problem.is_notice()).then_some(bucket));
+            problems.push(problem);
+        }
+    }
+    problems.extend(inquiry.job_failures_except(&named));
+    Ok(problems)
+}
+
+fn of_loss(reader: &ListedReader, now: UnixMillis) -> Option<Problem> {
+    let loss = reader.row.loss.filter(|loss| now.since(loss.cut_at) < LOSS_REPORTED_FOR)?;
+    let text = format!(
+        "up to {} events for the target {} are lost, from {} to {}: see \"Lost events\" in docs/operate/events.md",
+        loss.changes,
+        shown_name(&reader.row.name),
+        loss.first.time,
+        loss.last.time
+    );
+    Some(Problem::new(ProblemKind::EventsLost, text))
+}
+
+fn of_delay(reader: &ListedReader, now: UnixMillis) -> Option<Problem> {
+    let oldest = reader.lag.oldest?;
+    let age = now.since(oldest);
+    let state = match reader.row.holds.iter().find(|hold| hold.attempts > 1) {
+        Some(hold) => format!("refuses an event ({})", hold.reason),
+        None if age >= HOLD_REPORTED_AFTER => "is late".to_owned(),
+        None => return None,
+    };
+    let name = shown_name(&reader.row.name);
+    let text =
+        format!("the target {name} {state}, and events wait since {oldest}: see `cairn admin target status {name}`");
+    Some(Problem::lasting(ProblemKind::EventsLate, age, text))
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_catalog::rows::Hold;
+    use cairn_jobs::Scope;
+
+    use super::{ListedReader, UnixMillis, of_delay};
+
+    #[test]
+    fn a_waiting_event_becomes_a_problem_when_its_alert_fires() {
+        let scopes = |reader: &ListedReader| {
+            [10, 310, 370].map(|seconds| of_delay(reader, UnixMillis(seconds * 1_000)).map(|problem| problem.scope))
+        };
+        let mut reader = ListedReader::default();
+        assert_eq!(scopes(&reader), [None; 3]);
+        reader.lag.oldest = Some(UnixMillis(0));
+        assert_eq!(scopes(&reader), [None, Some(Scope::Notice), Some(Scope::Other)]);
+        reader.row.holds.push(Hold { attempts: 2, ..Hold::default() });
+        assert_eq!(scopes(&reader), [Some(Scope::Notice), Some(Scope::Notice), Some(Scope::Other)]);
+    }
+}

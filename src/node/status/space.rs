@@ -1,0 +1,68 @@
+//! Estimates how many bytes of objects fit into the default pool.
+
+use std::collections::BTreeMap;
+
+use cairn_admin_listener::{DiskLine, NodeLine, UsableSpace};
+use cairn_placement::ClusterMap;
+use cairn_types::{DiskId, Geometry};
+
+pub(super) fn usable(map: &ClusterMap, nodes: &[NodeLine], disks: &[DiskLine]) -> UsableSpace {
+    let pool = map.default_pool();
+    let is_in_pool = |line: &&DiskLine| line.state == "active" && map.label_of(DiskId(line.disk)) == pool.label;
+    let own: Vec<&DiskLine> = disks.iter().filter(is_in_pool).collect();
+    let geometry = pool.target.geometry;
+    UsableSpace {
+        free_bytes: object_bytes(geometry, shares(nodes, &own, |line| line.free_bytes)),
+        total_bytes: object_bytes(geometry, shares(nodes, &own, |line| line.capacity_bytes)),
+    }
+}
+
+/// Returns each disk's share of its device. Every disk reports the figures of its whole file system.
+fn shares(nodes: &[NodeLine], disks: &[&DiskLine], bytes: fn(&DiskLine) -> u64) -> Vec<u64> {
+    // The name of a device is unique only within one machine.
+    let hosts: BTreeMap<u64, Option<&str>> =
+        nodes.iter().map(|line| (line.node, line.address.rsplit_once(':').map(|(host, _)| host))).collect();
+    let mut devices: BTreeMap<_, Vec<u64>> = BTreeMap::new();
+    for line in disks {
+        let unnamed = line.device.is_empty().then_some(line.disk);
+        devices.entry((hosts.get(&line.node), line.device.as_str(), unnamed)).or_default().push(bytes(line));
+    }
+    devices.values().flat_map(|sizes| sizes.iter().map(|size| size / sizes.len() as u64)).collect()
+}
+
+/// Returns the bytes of objects that fit on disks of these sizes. A disk holds at most one fragment of a blob, so a part
+/// of a very large disk stays empty.
+fn object_bytes(geometry: Geometry, mut sizes: Vec<u64>) -> u64 {
+    if sizes.len() < usize::from(geometry.write_floor()) {
+        return 0;
+    }
+    sizes.sort_unstable();
+    let width = usize::from(geometry.fragments()).min(sizes.len());
+    // Even if the `large` largest disks hold a fragment of every blob, the other disks must hold all other fragments.
+    let bound = |large: usize| sizes[..sizes.len() - large].iter().sum::<u64>() / (width - large) as u64;
+    (0..width).map(bound).min().unwrap_or(0) * u64::from(geometry.data())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DiskLine, Geometry, NodeLine, object_bytes, shares};
+
+    #[test]
+    fn parity_and_the_excess_of_a_large_disk_are_not_usable() {
+        let geometry = |data, parity| Geometry::new(data, parity).expect("a geometry");
+        assert_eq!(object_bytes(geometry(4, 2), vec![100; 6]), 400);
+        assert_eq!(object_bytes(geometry(4, 2), vec![100; 12]), 800);
+        assert_eq!(object_bytes(geometry(1, 1), vec![1_000, 100]), 100);
+        assert_eq!(object_bytes(geometry(1, 1), vec![1_000, 100, 100]), 200);
+        assert_eq!(object_bytes(geometry(4, 2), vec![100; 3]), 0);
+    }
+
+    #[test]
+    fn disks_on_one_device_of_one_machine_share_its_space() {
+        let node = |node, address: &str| NodeLine { node, address: address.to_owned(), ..NodeLine::default() };
+        let nodes = [node(1, "10.0.0.1:1"), node(2, "10.0.0.1:2"), node(3, "10.0.0.3:1")];
+        let disk =
+            |node| DiskLine { disk: node, node, device: "8:0".to_owned(), free_bytes: 100, ..DiskLine::default() };
+        assert_eq!(shares(&nodes, &[&disk(1), &disk(2), &disk(3)], |line| line.free_bytes), [50, 50, 100]);
+    }
+}
