@@ -113,7 +113,7 @@ def test_processes_that_wait_for_the_metadata_are_live_and_say_why(own_cluster):
     wait_for_answer(cluster.admin, "cluster", 200)
 
     cluster.start_processes([third], ready=False)
-    wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well")
+    wait_until(lambda: cluster.admin.command("status", "--check=cluster", check=False).returncode == 0, "all is well")
     assert cluster.admin_of(third).health("ready") == (200, "")
 
 
@@ -135,7 +135,7 @@ def test_a_wiped_metadata_node_is_ready_only_after_it_has_replaced_its_old_self(
         cluster.admin.show(noun, "remove", "3")
     wait_for_answer(admin, "ready", 200)
     wait_for_answer(cluster.admin_of(cluster.process("metadata-1")), MAINTENANCE, 200)
-    wait_until(lambda: cluster.admin.command("status", "--check", check=False).returncode == 0, "all is well")
+    wait_until(lambda: cluster.admin.command("status", "--check=cluster", check=False).returncode == 0, "all is well")
 
 
 def test_a_server_is_ready_without_a_disk_and_may_never_go(own_server):

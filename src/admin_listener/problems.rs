@@ -18,7 +18,7 @@ use super::status::{DiskLine, NodeLine, PoolLine, ShardLine, StatusPage};
 const FREE_PERCENT_MIN: u64 = 15;
 
 /// Lists the problems and notices of a page, the most basic ones first.
-pub fn problems(page: &StatusPage) -> Vec<Problem> {
+pub(crate) fn problems(page: &StatusPage) -> Vec<Problem> {
     let nodes = page.nodes.iter().filter_map(of_node);
     let disks = page.disks.iter().filter_map(of_disk);
     let shards = page.shards.iter().filter_map(of_shard).chain(page.diverged_shards.iter().copied().map(of_divergence));
@@ -47,8 +47,8 @@ fn of_node(line: &NodeLine) -> Option<Problem> {
     let NodeLine { node, name, .. } = line;
     let text = || match line.address.is_empty() {
         true => format!(
-            "node {node} ({name}) does not run inside the server: mount its disk. If the disk is lost for good, replace \
-             the disk"
+            "node {node} ({name}) does not run inside the server: mount its disk. If the disk is lost for good, \
+             replace the disk"
         ),
         false => format!("node {node} ({name}) does not answer: start it, or check its network and its certificate"),
     };

@@ -1,7 +1,7 @@
 //! Names the source that reports the problems of each kind of standing rule.
 //!
-//! A *standing rule* is a configuration that Cairn carries out in the background, so no client sees it fail. The matches
-//! in this file have no wildcard. So a new configuration or reader compiles only after it has got a reporter here.
+//! A *standing rule* is a configuration that Cairn carries out in the background, so no client sees it fail. The
+//! matches in this file have no wildcard. So a new configuration or reader compiles only once it has a reporter here.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

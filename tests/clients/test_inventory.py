@@ -256,8 +256,10 @@ def test_the_status_mentions_a_report_that_fails(own_server):
     s3, admin = own_server.start().s3(), own_server.admin
     put_inventory(s3, new_bucket(s3), "all", "nowhere")
     admin.refusal("job", "run", "walk", "--wait")
-    wait_until(lambda: b"walk fails for some buckets" in admin.command("status").stdout, "the status says so", 10)
-    assert admin.command("status").stdout.endswith(b"\napart from the failing jobs, nothing needs attention\n")
+    wait_until(lambda: b"the job walk fails for " in admin.command("status").stdout, "the status says so", 10)
+    status = admin.status()
+    assert "job_fails" in [notice["kind"] for notice in status["notices"]], "it is a notice for the first hour"
+    assert "job_fails" not in [problem["kind"] for problem in status["problems"]]
 
 
 @pytest.mark.heavy

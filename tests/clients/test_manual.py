@@ -250,7 +250,7 @@ class ThreeMachines:
     def change_release(self, machine, release):
         machine.download(release)
         machine.follow("Upgrade a cluster", "systemctl")
-        self.operator.wait_for("cairn admin status --check")
+        self.operator.wait_for("cairn admin status --check=cluster")
         self.operator.run(READ_BACK)
 
     def revoke_a_certificate(self):

@@ -1,10 +1,12 @@
 """Tests `cairn admin status`, the metrics, the report of a full disk, and the disk space that a small server needs."""
 
 import os
+import re
 import urllib.request
 
 import pytest
 
+from harness.places import CHECKOUT
 from harness.waiting import DEADLINE_SECONDS, wait_until
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
@@ -22,8 +24,8 @@ def metrics(deployment):
 
 
 def status_check(deployment):
-    """Runs `cairn admin status --check`."""
-    return deployment.admin.command("status", "--check", check=False)
+    """Runs `cairn admin status --check=cluster`, which ignores the rules that other tests have left behind."""
+    return deployment.admin.command("status", "--check=cluster", check=False)
 
 
 def test_the_metrics_agree_with_the_status(store):
@@ -35,7 +37,8 @@ def test_the_metrics_agree_with_the_status(store):
         labels = f'{{disk="{disk["disk"]}",node="{disk["node"]}"}}'
         assert found[f"cairn_disk_capacity_bytes{labels}"] == disk["capacity_bytes"]
     assert all(found[f'cairn_shard_has_leader{{shard="{shard["shard"]}"}}'] == 1 for shard in status["shards"])
-    assert sum(value for name, value in found.items() if name.startswith("cairn_problems{")) == 0
+    of_cluster = re.findall(r'"(\w+)" Cluster', (CHECKOUT / "src/jobs/problem.rs").read_text())
+    assert len(of_cluster) >= 13 and sum(found[f'cairn_problems{{kind="{kind}"}}'] for kind in of_cluster) == 0
     assert found["cairn_degraded_versions"] == 0
     done = status_check(store)
     assert done.returncode == 0, done

@@ -175,7 +175,7 @@ def test_the_default_pool_narrows_to_give_disks_away(own_server):
     assert holders(server, put(server, "new", MIB)) <= {1, 2, 3, 4}
     wait_for_bytes(server, {5, 6}, 0)
     wait_until(lambda: not any(disk["foreign_places"] for disk in server.admin.show("disk", "list")), "the moves end")
-    wait_until(lambda: server.admin.command("status", "--check", check=False).returncode == 0, "all is well")
+    wait_until(lambda: server.admin.command("status", "--check=cluster", check=False).returncode == 0, "all is well")
     assert read(server, "key") == body
 
 

@@ -43,7 +43,7 @@ record! {
         11 => pub served: u64,
         /// Milliseconds without a success after which the job is overdue, by the worker's settings.
         12 => pub overdue_millis: u64,
-        /// The time since which every report has had a failed pass or a failed bucket. Set by the shard, from format 3 on.
+        /// Start of the present series of failed passes or failed buckets. Set by the shard, from format 3 on.
         13 => pub troubled_since: Option<UnixMillis>,
     }
 }

@@ -30,8 +30,8 @@ fn shares(nodes: &[NodeLine], disks: &[&DiskLine], bytes: fn(&DiskLine) -> u64) 
     devices.values().flat_map(|sizes| sizes.iter().map(|size| size / sizes.len() as u64)).collect()
 }
 
-/// Returns the bytes of objects that fit on disks of these sizes. A disk holds at most one fragment of a blob, so a part
-/// of a very large disk stays empty.
+/// Returns the bytes of objects that fit on disks of these sizes. A disk holds at most one fragment of a blob, so a
+/// part of a very large disk stays empty.
 fn object_bytes(geometry: Geometry, mut sizes: Vec<u64>) -> u64 {
     if sizes.len() < usize::from(geometry.write_floor()) {
         return 0;

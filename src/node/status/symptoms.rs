@@ -91,7 +91,7 @@ struct Average {
 }
 
 impl Symptoms {
-    /// Returns the present problems. Their texts hold no changing figure, because each change is a write to the metadata.
+    /// Returns the present problems. Their texts hold no changing figure, because each change is stored.
     pub(super) fn look(&mut self, metrics: &Page, uptime: Duration, now: UnixMillis) -> Vec<Problem> {
         let mut found = of_certificates(metrics, now);
         found.extend(INCIDENTS.iter().filter_map(|incident| self.of_incident(incident, metrics, uptime)));

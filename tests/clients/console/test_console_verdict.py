@@ -34,6 +34,16 @@ def test_data_is_called_safe_only_if_every_figure_says_so(staged):
         expect(mark(staged.console)).to_have_attribute("title", expected)
 
 
+def test_a_notice_leaves_the_verdict_alone_and_a_lost_object_does_not(staged):
+    notices = [{"kind": "job_fails", "text": f"the job walk fails for <b>{number}</b>"} for number in range(5)]
+    console = staged.show(notices=notices)
+    console.sees("The job walk fails for <b>0</b>")
+    console.sees("lists 2 more")
+    expect(verdict(console)).to_have_text(SAFE)
+    problems = [{"kind": kind, "text": "news"} for kind in ("events_late", "tier_lost_object")]
+    expect(verdict(staged.show(problems=problems))).to_have_text("A tier has lost objects")
+
+
 def test_capacity_counts_a_device_once_and_never_an_unknown_disk(staged):
     for change, expected in [
         ({}, "6.0 GiB free of 12.0 GiB"),
@@ -45,7 +55,7 @@ def test_capacity_counts_a_device_once_and_never_an_unknown_disk(staged):
 
 
 def test_every_kind_of_problem_has_a_runbook_that_the_manual_has_too():
-    kinds = re.findall(r'Self::\w+ => "(\w+)"', (CHECKOUT / "src/admin_listener/problems.rs").read_text())
+    kinds = re.findall(r'^    \w+ "(\w+)" \w+ [\d_]+,$', (CHECKOUT / "src/jobs/problem.rs").read_text(), re.M)
     source = (WEB / "pages/cluster/runbooks.js").read_text()
     runbooks = re.findall(r'^  (\w+): \{.*?manual: "(.*?)#(.*?)"', source, re.M | re.S)
     assert kinds and sorted(kinds) == sorted(kind for kind, _, _ in runbooks)

@@ -41,7 +41,8 @@ class Staged:
 
     def __init__(self, visit: Callable[..., Console], store: Deployment) -> None:
         wait_until(lambda: store.admin.status()["disks_may_fail"] and printed_count(store) == "0", "the store is whole")
-        self.status, self.heal = {**store.admin.status(), "problems": []}, store.admin.heal_status()
+        self.status = {**store.admin.status(), "problems": [], "notices": []}
+        self.heal = store.admin.heal_status()
         for disk in self.status["disks"]:
             disk.update(device=str(disk["disk"]), capacity_bytes=16 << 40, free_bytes=10 << 40, used_bytes=6 << 40)
         for node in self.status["nodes"]:

@@ -51,6 +51,7 @@ function sections(figures, refresh) {
       problemList(status, refresh),
     ),
     status.upgrade && upgradeNotice(status.upgrade),
+    status.notices.length > 0 && noticeList(status.notices),
     h("div", { class: "columns level" }, capacityCard(status), healingCard(figures)),
     heal && stuckCard(heal),
     nodesCard(figures, refresh),
@@ -77,9 +78,7 @@ function problemList(status, refresh) {
   const dead = status.disks.filter(({ state }) => state === "missing" || state === "failed");
   const buttons = dead.slice(0, SHOWN_OF_A_KIND).map((disk) => diskButton("Replace", disk, refresh));
   return problemsOf(status).map(({ kind, runbook, texts }) => {
-    const more = texts.length - SHOWN_OF_A_KIND;
-    const lines = more > 0 ? [...texts.slice(0, SHOWN_OF_A_KIND), `\`cairn admin status\` lists ${more} more`] : texts;
-    const found = lines.map((text) => h("p", {}, sentence(text)));
+    const found = firstOf(texts);
     const actions = kind === "disk_missing" && h("div", { class: "row" }, buttons);
     return h(
       "div",
@@ -88,6 +87,23 @@ function problemList(status, refresh) {
       h("div", {}, h("strong", {}, "What to do"), stepsOf(runbook)),
     );
   });
+}
+
+/** @param {Figures["status"]["notices"]} notices */
+function noticeList(notices) {
+  const kinds = [...Map.groupBy(notices, ({ kind }) => kind).values()];
+  const lines = kinds.flatMap((alike) => firstOf(alike.map(({ text }) => text)));
+  return notice("info", h("strong", {}, "Notices"), lines);
+}
+
+/**
+ * Shows the first messages of one kind, and counts the others.
+ * @param {string[]} texts
+ */
+function firstOf(texts) {
+  const more = texts.length - SHOWN_OF_A_KIND;
+  const lines = more > 0 ? [...texts.slice(0, SHOWN_OF_A_KIND), `\`cairn admin status\` lists ${more} more`] : texts;
+  return lines.map((text) => h("p", {}, sentence(text)));
 }
 
 /** @param {NonNullable<Figures["status"]["upgrade"]>} upgrade */

@@ -18,6 +18,7 @@ import { sleep } from "../../lib/tasks.js";
  * @typedef {{class: string, geometry: string, across: string, disks: number[], takes_writes: boolean}} Pool
  * @typedef {{cluster: string | null, nodes: NodeLine[], disks: DiskLine[], shards: Shard[], pools: Pool[], jobs: Job[],
  *   degraded_blobs: number | null, disks_may_fail: number | null, problems: {kind: string, text: string}[],
+ *   notices: {kind: string, text: string}[],
  *   upgrade: {release: string, can_roll_back: boolean} | null}} Status
  * @typedef {{disk: number, node: number, node_name: string, directory: string, state: string, label: string,
  *   missing_minutes: number | null, places: number, places_not_whole: number, successors: number, unchecked: boolean,

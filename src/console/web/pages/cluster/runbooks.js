@@ -1,4 +1,4 @@
-// The essential steps of docs/operate/runbooks.md for each kind of problem in src/admin_listener/problems.rs.
+// The essential steps of docs/operate/runbooks.md for each kind of problem in src/jobs/problem.rs.
 
 import { h } from "../../lib/dom.js";
 
@@ -51,6 +51,30 @@ export const RUNBOOKS = {
       "Bring its node back. The disk then gets the fragments that it missed.",
       "After `rebuild-after` (15 minutes by default), other disks rebuild its data if they can.",
     ],
+  },
+  tier_lost_object: {
+    title: "A tier has lost objects",
+    short: "Objects lost",
+    isGrave: true,
+    manual: "runbooks.md#CairnTierLostObject",
+    steps: [
+      "Stop whatever changes the tier's bucket, and run `cairn admin tier check` for the tier.",
+      "Put each object back from a backup of that bucket. If no copy exists, delete the lost version.",
+    ],
+  },
+  uploads_refused: {
+    title: "Uploads are refused",
+    short: "Writes refused",
+    isGrave: true,
+    manual: "capacity.md#More disks and nodes",
+    steps: ["Bring the missing disks back, make room on full ones, or add disks."],
+  },
+  metadata_device_full: {
+    title: "A device of the metadata is full",
+    short: "Metadata full",
+    isGrave: true,
+    manual: "runbooks.md#CairnMetadataDeviceFull",
+    steps: ["Enlarge the device, or delete other programs' files from it.", "Never delete files in Cairn's directory."],
   },
   disk_fenced: {
     title: "A disk has failed a write",
@@ -130,6 +154,129 @@ export const RUNBOOKS = {
       "Look at its state under Jobs. Resume it, start a replicator, or mend the cause of its error.",
       "If it is waiting or running, its process is down, hangs or has a wrong clock. Restart that process.",
     ],
+  },
+  certificate_expires: {
+    title: "A certificate is near its end",
+    short: "Certificate expires",
+    manual: "runbooks.md#CairnCertificateExpires",
+    steps: ["Renew the named certificate. Requests fail once it has expired."],
+  },
+  requests_fail: {
+    title: "Requests fail",
+    short: "Requests fail",
+    manual: "runbooks.md#CairnRequestsFail",
+    steps: ["Mend the other problems first.", "Then read the warnings in the gateway's log."],
+  },
+  replicas_differ: {
+    title: "Replicas differ from their source",
+    short: "Replicas differ",
+    manual: "replication.md#When something goes wrong",
+    steps: ["Run `cairn admin replication status`, and follow its advice."],
+  },
+  replication_late: {
+    title: "Replication is late or fails",
+    short: "Replication late",
+    manual: "runbooks.md#CairnReplicationLate",
+    steps: [
+      "Look at the state under Replication.",
+      "Mend the network or the destination. Replication resumes by itself.",
+    ],
+  },
+  backup_failed: {
+    title: "The metadata has no recent backup",
+    short: "Backup failed",
+    manual: "backup.md#Take a backup",
+    steps: ["Mend the named cause.", "Then run `cairn admin job run backup --wait`."],
+  },
+  tier_unavailable: {
+    title: "A tier does not answer",
+    short: "Tier unavailable",
+    manual: "runbooks.md#CairnTierUnavailable",
+    steps: ["Run `cairn admin tier check` for the tier. It prints the server's answer."],
+  },
+  events_lost: {
+    title: "Events are lost",
+    short: "Events lost",
+    manual: "runbooks.md#CairnEventsLost",
+    steps: ["Repair the target, and let its receiver catch up from a listing."],
+  },
+  journal_incomplete: {
+    title: "A journal lacks changes",
+    short: "Journal incomplete",
+    manual: "runbooks.md#CairnJournalIncomplete",
+    steps: ["Programs that replay the journal must begin again from a listing."],
+  },
+  disk_damage: {
+    title: "A disk has had damaged data",
+    short: "Disk damage",
+    manual: "runbooks.md#CairnDiskDamage",
+    steps: ["Cairn rebuilds the data by itself.", "If the disk has damage again, drain it."],
+  },
+  disk_nearly_full: {
+    title: "A disk is nearly full",
+    short: "Disk nearly full",
+    manual: "runbooks.md#CairnDiskNearlyFull",
+    steps: ["Add disks, or delete objects, old versions and unfinished uploads."],
+  },
+  weak_tolerance: {
+    title: "The cluster survives too few failures",
+    short: "Weak tolerance",
+    manual: "capacity.md#More disks and nodes",
+    steps: ["Take the step that the message names."],
+  },
+  migration_held: {
+    title: "A migration waits for a decision",
+    short: "Migration held",
+    manual: "migrate.md#When a migration meets trouble",
+    steps: ["Open the page Migrations, and check why the migration is held."],
+  },
+  migration_failing: {
+    title: "A migration fails",
+    short: "Migration fails",
+    manual: "migrate.md#When a migration meets trouble",
+    steps: ["Open the page Migrations, and mend the cause of the error."],
+  },
+  events_late: {
+    title: "A target does not take its events",
+    short: "Events late",
+    manual: "runbooks.md#CairnEventsLate",
+    steps: ["Run `cairn admin target status`.", "Repair the target, or skip the refused event."],
+  },
+  job_fails: {
+    title: "A background job fails",
+    short: "Job fails",
+    manual: "runbooks.md#CairnJobFailsForBuckets",
+    steps: ["Mend the named cause.", "Then run the job again, under Jobs."],
+  },
+  limit_reached: {
+    title: "A process is at one of its limits",
+    short: "Limit reached",
+    manual: "runbooks.md#CairnLimitReached",
+    steps: ["Give the process more memory or connections, or add gateways."],
+  },
+  clock_drifts: {
+    title: "A clock is wrong",
+    short: "Clock drifts",
+    manual: "runbooks.md#CairnClockDrifts",
+    steps: ["Run `timedatectl` on the machine, and repair its time service."],
+  },
+  task_panicked: {
+    title: "A task has ended because of a bug",
+    short: "Task panicked",
+    manual: "runbooks.md#CairnTaskPanicked",
+    steps: ["Report the log's lines with `panicked`.", "Then restart the process."],
+  },
+  access_log_loses_lines: {
+    title: "The access log loses lines",
+    short: "Access log incomplete",
+    manual: "runbooks.md#CairnAccessLogLosesLines",
+    steps: ["Make room on the log's disk, or move the log to a faster one."],
+  },
+  upgrade_unfinished: {
+    title: "An upgrade is not finished",
+    short: "Upgrade unfinished",
+    manual: "runbooks.md#CairnUpgradeUnfinished",
+    steps: ["Run `cairn cluster upgrade status`.", "Then finish the upgrade, or roll it back."],
   },
 };
 
