@@ -26,6 +26,9 @@ pub struct HealPage {
     pub shards: u64,
     /// The lowest number of live voting members in any shard. `None` if unknown.
     pub fewest_voters: Option<u64>,
+    /// The number of voting members that each shard should have. `None` if unknown.
+    #[serde(default)]
+    pub wanted_voters: Option<u64>,
     /// Whether a shard has too few voters and is waiting for a free metadata node to become its new voter.
     pub awaits_voter: bool,
     /// Number of places (positions in placement groups) whose data still has to be copied or rebuilt.
@@ -131,6 +134,7 @@ impl From<&Health> for HealPage {
             silent_shards: silent.iter().map(|shard| shard.0).collect(),
             shards: health.shards,
             fewest_voters: health.fewest_voters,
+            wanted_voters: Some(health.wanted_voters).filter(|voters| *voters > 0),
             awaits_voter: health
                 .notices
                 .iter()

@@ -172,9 +172,12 @@ fn of_catching_up(page: &StatusPage) -> Vec<Problem> {
     nodes.into_iter().map(|node| problem(ProblemKind::MetadataMember, text(node))).collect()
 }
 
-/// Reports shards whose majority needs both members. A single member is a usual setup, but two are no safer than one.
+/// Reports shards whose majority needs both voters. A single voter is a usual setup, but two stop more often than one.
 fn of_two_members(page: &StatusPage) -> Option<Problem> {
-    let (shards, all) = (page.shards.iter().filter(|shard| shard.members.len() == 2).count(), page.shards.len());
+    let has_two_voters =
+        |shard: &&ShardLine| shard.members.len() == 2 && shard.members.iter().all(|one| !one.is_learner);
+    let shards = page.shards.iter().filter(has_two_voters).count();
+    let all = page.shards.len();
     let text = format!(
         "{shards} of {all} shards have only two members, and stop if either one fails: add a metadata node, or give \
          `cairn server` another disk"

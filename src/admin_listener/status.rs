@@ -144,6 +144,9 @@ pub struct NodeLine {
     pub role: String,
     /// The node's network address. Empty for a metadata member inside `cairn server`, which has none.
     pub address: String,
+    /// The node's setting `zone`; empty if it has none.
+    #[serde(default)]
+    pub zone: String,
     pub up: bool,
 }
 

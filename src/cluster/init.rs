@@ -260,7 +260,7 @@ fn founders(waiting: &[(Address, NodeStatus)]) -> Vec<FounderNode> {
     let mut free = (1..).map(NodeId).filter(|node| !taken.contains(node));
     let founder = |(address, status): &(Address, NodeStatus)| {
         let node = if status.node == NodeId(0) { free.next().expect("the range is endless") } else { status.node };
-        let profile = register::profile(&status.name, address.to_string(), &["metadata"], "");
+        let profile = register::profile(&status.name, address.to_string(), &["metadata"], &status.zone);
         let profile = NodeProfile { release: status.release.clone(), ..profile };
         // The root shard recognises a node by a byte string, its claim. Claims are usually random, but this one is
         // derived from the node id. So the root shard recognises the node when `init` is repeated, even if the node's

@@ -21,6 +21,8 @@ pub(crate) struct Shape {
     storage: u16,
     gateways: u16,
     replicators: u16,
+    /// `None` gives no node a zone.
+    zones: Option<u16>,
     region: String,
     /// `None` chooses the ports at random.
     first_port: Option<u16>,
@@ -41,9 +43,18 @@ impl Shape {
             storage: count("storage"),
             gateways: count("gateways"),
             replicators: count("replicators"),
+            zones: matches.get_one::<u16>("zones").copied(),
             region: matches.get_one::<String>("region").expect("region has a default").clone(),
             first_port: matches.get_one::<u16>("first-port").copied(),
         }
+    }
+
+    /// Returns the zone of a node. Neighbours share a zone: five nodes in three zones are in 1, 1, 2, 2 and 3.
+    fn zone_of(&self, process: &ProcessEntry, file: &ClusterFile) -> Option<String> {
+        let zones = self.zones.filter(|_| matches!(process.role.as_str(), "metadata" | "storage"))?;
+        let peers = || file.processes.iter().filter(|peer| peer.role == process.role);
+        let place = peers().position(|peer| peer.name == process.name)?;
+        Some(format!("zone-{}", 1 + place * usize::from(zones) / peers().count()))
     }
 
     /// Returns the operator's arguments that disagree with the existing cluster, such as `--storage 8` for a cluster
@@ -124,7 +135,7 @@ pub(crate) fn lay_out(
         is_unfinished: true,
         has_empty_metadata_nodes: false,
     };
-    file.processes.iter().try_for_each(|process| write_config(directory, process, &file))?;
+    file.processes.iter().try_for_each(|process| write_config(directory, process, &file, shape))?;
     Ok((file, ports))
 }
 
@@ -164,7 +175,7 @@ fn entry(
     })
 }
 
-fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) -> Result<()> {
+fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile, shape: &Shape) -> Result<()> {
     let metadata = file.addresses("metadata");
     let certificates = directory.join(CERTIFICATES).join(&process.name);
     let mut text = format!(
@@ -179,6 +190,9 @@ fn write_config(directory: &Path, process: &ProcessEntry, file: &ClusterFile) ->
         text += &format!("cluster-key-file = {:?}\n", cluster_key_file(directory));
     } else {
         text += &format!("node-listen = {:?}\ndata = {:?}\n", process.address, process.data);
+    }
+    if let Some(zone) = shape.zone_of(process, file) {
+        text += &format!("zone = {zone:?}\n");
     }
     if process.role == "storage" {
         // Use small segments (the files that hold fragments), so that a trial cluster can run on a small device. A

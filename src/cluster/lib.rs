@@ -58,6 +58,14 @@ pub fn command() -> Command {
                         .value_parser(value_parser!(u16).range(0..=64)),
                 )
                 .arg(
+                    Arg::new("zones")
+                        .long("zones")
+                        .env("CAIRN_ZONE_COUNT")
+                        .value_name("COUNT")
+                        .value_parser(value_parser!(u16).range(1..=64))
+                        .help("divide the metadata nodes and the storage nodes of a new cluster into this many zones"),
+                )
+                .arg(
                     Arg::new("region")
                         .long("region")
                         .env("CAIRN_REGION")

@@ -13,7 +13,8 @@ use cairn_gateway::limits::{
     IMAGE_MEMORY_MIN, SELECT_MEMORY_DEFAULT, SELECT_MEMORY_MIN,
 };
 use cairn_http_server::limits::{READ_BUFFER_BYTES_MAX, READ_BUFFER_BYTES_MIN};
-use cairn_metadata::limits::{LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, VOTERS_MAX};
+use cairn_metadata::limits::{LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, VOTERS_DEFAULT};
+use cairn_metadata::{MetadataCopies, members_for_disks};
 use cairn_objects::limits::{NARROW_WINDOW_BYTES, READAHEAD_BYTES_DEFAULT, STAGE_BYTES_DEFAULT, STAGE_BYTES_MIN};
 use cairn_rpc::limits::RECEIVING_BYTES_MAX;
 use cairn_runtime::limits::DISK_POOL_BYTES;
@@ -100,14 +101,27 @@ impl Part {
         Rule { key, least, enough, shares }
     }
 
-    /// Returns how many instances of this part a process has. Each disk has its own `Disk` part. `cairn server` keeps a
-    /// metadata member on each of up to `VOTERS_MAX` disks, and each member has its own log and queue.
-    fn copies(self, disks: usize) -> u64 {
+    /// Returns how many instances of this part a process has. Each disk has its own `Disk` part, and each metadata
+    /// member has its own log and queue.
+    fn copies(self, counts: PartCounts) -> u64 {
         match self {
-            Self::Disk => disks.max(1) as u64,
-            Self::MetadataLog | Self::MetadataQueue => disks.clamp(1, VOTERS_MAX) as u64,
+            Self::Disk => counts.disks.max(1) as u64,
+            Self::MetadataLog | Self::MetadataQueue => counts.members as u64,
             _ => 1,
         }
+    }
+}
+
+/// The numbers of disks and of metadata members among which a budget is divided.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PartCounts {
+    disks: usize,
+    members: usize,
+}
+
+impl PartCounts {
+    pub(super) fn of(disks: usize, copies: MetadataCopies) -> Self {
+        Self { disks, members: members_for_disks(disks, copies) }
     }
 }
 
@@ -115,19 +129,26 @@ impl Part {
 pub struct MemoryBudget {
     pub(super) total: u64,
     /// The sum of all parts.
-    pub(super) assigned: u64,
+    assigned: u64,
+    /// Number of metadata members whose parts are in `assigned`.
+    members: usize,
     parts: [u64; Part::ALL.len()],
 }
 
 impl MemoryBudget {
     /// Divides `total` bytes. `given` returns the size of a part if the operator has set one.
-    pub(super) fn divide(total: u64, role: Role, disks: usize, mut given: impl FnMut(&Rule) -> Option<u64>) -> Self {
+    pub(super) fn divide(
+        total: u64,
+        role: Role,
+        counts: PartCounts,
+        mut given: impl FnMut(&Rule) -> Option<u64>,
+    ) -> Self {
         let total = total.max(MEMORY_BYTES_MIN);
-        let mut budget = Self { total, assigned: 0, parts: [0; Part::ALL.len()] };
+        let mut budget = Self { total, assigned: 0, members: counts.members, parts: [0; Part::ALL.len()] };
         let serves_s3 = matches!(role, Role::Server | Role::Gateway);
         let connections = if serves_s3 { budget.connections() * budget.connection_bytes() } else { 0 };
         for part in Part::ALL {
-            let (rule, copies) = (part.rule(), part.copies(disks));
+            let (rule, copies) = (part.rule(), part.copies(counts));
             let share = total / 64 * rule.shares[role as usize];
             if share == 0 {
                 continue;
@@ -142,7 +163,23 @@ impl MemoryBudget {
 
     /// Returns a small budget for an admin command that opens the metadata of a stopped server.
     pub fn of_offline_command() -> Self {
-        Self::divide(512 * MIB, Role::Server, VOTERS_MAX, |_| None)
+        Self::divide(512 * MIB, Role::Server, PartCounts::of(VOTERS_DEFAULT, MetadataCopies::Three), |_| None)
+    }
+
+    /// Returns the bytes without which the process cannot start. A fourth and a fifth member are not among them,
+    /// because a server adds those only if they fit.
+    pub(super) fn needed(&self) -> u64 {
+        self.assigned_with(self.members.min(VOTERS_DEFAULT))
+    }
+
+    /// Returns whether all parts fit into the budget with this number of metadata members.
+    pub fn fits_members(&self, members: usize) -> bool {
+        self.assigned_with(members) <= self.total
+    }
+
+    fn assigned_with(&self, members: usize) -> u64 {
+        let each = self.bytes(Part::MetadataLog) + self.bytes(Part::MetadataQueue);
+        self.assigned - each * self.members as u64 + each * members as u64
     }
 
     /// Returns the size of a part; 0 if the role has no such part.
@@ -219,14 +256,14 @@ fn group_limit(root: &Path, line: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{GIB, MIB, MemoryBudget, Part, Role, available_bytes};
+    use super::{GIB, MIB, MemoryBudget, MetadataCopies, Part, PartCounts, Role, available_bytes};
     use crate::keys_of;
 
     #[test]
     fn a_quarter_of_the_budget_stays_undivided() {
         for role in Role::ALL {
             for (total, disks) in [(512 * MIB, 1), (512 * MIB, 60), (3 * GIB, 6), (256 * GIB, 24)] {
-                let budget = MemoryBudget::divide(total, role, disks, |_| None);
+                let budget = MemoryBudget::divide(total, role, PartCounts::of(disks, MetadataCopies::Auto), |_| None);
                 let connections = if budget.bytes(Part::Documents) > 0 { budget.connections() } else { 0 };
                 assert!(
                     budget.assigned + connections * budget.connection_bytes() <= total / 4 * 3,
@@ -239,7 +276,7 @@ mod tests {
     #[test]
     fn a_role_has_a_key_for_each_of_its_parts() {
         for role in Role::ALL {
-            let budget = MemoryBudget::divide(GIB, role, 1, |_| None);
+            let budget = MemoryBudget::divide(GIB, role, PartCounts::of(1, MetadataCopies::Auto), |_| None);
             for part in Part::ALL {
                 assert_eq!(
                     keys_of(role).any(|key| key.name == part.rule().key),
@@ -248,6 +285,19 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_server_whose_logs_fit_only_three_times_starts_but_has_no_room_for_five_members() {
+        let divide = |log_bytes: Option<u64>| {
+            let counts = PartCounts::of(12, MetadataCopies::Auto);
+            MemoryBudget::divide(GIB, Role::Server, counts, |rule| {
+                log_bytes.filter(|_| rule.key == "metadata-log-memory")
+            })
+        };
+        assert!(divide(None).fits_members(5));
+        let tight = divide(Some(180 * MIB));
+        assert!(tight.needed() <= GIB && !tight.fits_members(5), "{tight:?}");
     }
 
     #[test]

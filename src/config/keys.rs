@@ -100,9 +100,10 @@ const KEYS: &[Key] = &[
         "",
         may_be_empty(one(
             "zone",
-            &[Role::Storage],
+            &[Role::Metadata, Role::Storage],
             "text",
-            "failure domain of this process, such as a rack; fragments of an object are spread over zones",
+            "failure domain of this process, such as a rack; fragments of an object and members of a shard are spread \
+             over zones",
         )),
     ),
     with_default(
@@ -509,6 +510,16 @@ const KEYS: &[Key] = &[
             "duration, 10s or more",
             "how long to wait for a missing metadata member before a free node or disk replaces it; use the same \
              value on all nodes",
+        ),
+    ),
+    with_default(
+        "auto",
+        one(
+            "metadata-copies",
+            MEMBERS,
+            "auto, 3 or 5",
+            "number of voters in each shard, if there are enough disks or metadata nodes; auto means 5 if the default \
+             pool has more than two parity fragments, and otherwise 3; if nodes differ, the larger number wins",
         ),
     ),
     with_default("5s", Key { roles: &[Role::Gateway], ..STOP_DELAY }),

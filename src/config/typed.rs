@@ -12,6 +12,7 @@ use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
 use cairn_gateway::{ClientLimits, ImageSettings};
 use cairn_http_client::OutboundAllow;
 use cairn_http_server::entrance::{ProxyReport, TrustedProxies};
+use cairn_metadata::MetadataCopies;
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
 use cairn_model::{EncryptAll, InsecureSseC};
 use cairn_repair::CollectorSettings;
@@ -22,7 +23,7 @@ use cairn_text::braces;
 use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::{Address, GIB, Host, KIB, MIB};
 
-use super::budget::{self, MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part};
+use super::budget::{self, MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part, PartCounts};
 use super::console::{ConsoleListen, ConsoleSettings, PublicUrl};
 use super::key::Role;
 use super::resolve::{Faults, Resolved, Source, list};
@@ -130,6 +131,7 @@ pub struct MemberSettings {
     /// Disk space on one member for the feeds (the lists of changes that wait for replication), in bytes. `None` means
     /// a tenth of the member's disk.
     pub feed_space: Option<u64>,
+    pub copies: MetadataCopies,
 }
 
 /// Limits of the roles that have disks: storage and server.
@@ -187,6 +189,7 @@ pub struct MetadataConfig {
     /// The address at which other processes reach this node.
     pub advertise: Address,
     pub metadata: Vec<Address>,
+    pub zone: String,
     pub rebuild_after: Duration,
     pub members: MemberSettings,
 }
@@ -278,16 +281,17 @@ impl<'a> Reader<'a> {
             size("memory", MEMORY_BYTES_MIN, u64::MAX).unwrap_or_else(|| budget::available_bytes(Path::new("/")));
         let disks = expand(resolved.list("data")).map_or(0, |directories| directories.len());
         let shared = size("gateway-memory", 64 * MIB, 2 * PART_BYTES_MAX);
-        let memory = MemoryBudget::divide(total, role, disks, |rule| {
+        let copies = resolved.one("metadata-copies").and_then(|text| metadata_copies(text).ok()).unwrap_or_default();
+        let memory = MemoryBudget::divide(total, role, PartCounts::of(disks, copies), |rule| {
             size(rule.key, rule.least, PART_BYTES_MAX).or_else(|| budget::part_of_gateway_memory(shared?, rule))
         });
         // The release with `gateway-memory` had no budget, and started with a value above the machine's memory.
         let has_budget = shared.is_none() || resolved.one("memory").is_some();
-        if has_budget && memory.assigned > memory.total {
+        if has_budget && memory.needed() > memory.total {
             faults.add(format!(
                 "memory: the process has {} MiB, but the keys that end in -memory add up to {} MiB",
                 memory.total / MIB,
-                memory.assigned / MIB
+                memory.needed() / MIB
             ));
         }
         Self { role, resolved, faults, memory }
@@ -364,7 +368,8 @@ impl<'a> Reader<'a> {
             Some(text) => Some(self.faults.ok_or_add("feed-space", value::size(text, FEED_BYTES_MIN, u64::MAX))?),
             None => None,
         };
-        Some(MemberSettings { memory: self.memory, replace_after: replace_after?, feed_space })
+        let copies = self.required("metadata-copies", metadata_copies);
+        Some(MemberSettings { memory: self.memory, replace_after: replace_after?, feed_space, copies: copies? })
     }
 
     fn common(&mut self) -> Option<Common> {
@@ -598,6 +603,14 @@ impl<'a> Reader<'a> {
     }
 }
 
+fn metadata_copies(text: &str) -> Result<MetadataCopies, String> {
+    Ok(match value::choice(text, &["auto", "3", "5"])?.as_str() {
+        "3" => MetadataCopies::Three,
+        "5" => MetadataCopies::Five,
+        _ => MetadataCopies::Auto,
+    })
+}
+
 impl ServerConfig {
     pub fn from_resolved(resolved: &Resolved) -> Result<Self, Faults> {
         let mut reader = Reader::new(Role::Server, resolved);
@@ -668,6 +681,7 @@ impl MetadataConfig {
                 listen,
                 advertise,
                 metadata: metadata?,
+                zone: resolved.one("zone").unwrap_or("").to_owned(),
                 rebuild_after: rebuild_after?,
                 members: members?,
             })

@@ -57,7 +57,10 @@ pub use raft::{
     AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, SenderStart,
     StoredMembershipRecord, VoteAnswer, VoteCall, VoteRecord, VoterSet,
 };
-pub use root::{HealthBoard, ReceivedReport, Reports, VoterLack};
+pub use root::{
+    HealthBoard, MetadataCopies, ReceivedReport, Reports, ShapeFacts, ShapeReader, ShardShape, VoterCount, VoterLack,
+    members_for_disks, room_for_member, wanted_shape,
+};
 pub use service::{
     Answered, ChangeMembersCall, DigestAt, Directory, DiskHealth, DiskReport, DomainNeeded, EndangeredBlobs,
     ExportAnswer, ExportCall, ExportStep, FillReport, Health, HelloAnswer, HelloCall, HostCall, JoinClusterAnswer,

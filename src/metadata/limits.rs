@@ -286,8 +286,15 @@ pub const FITNESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// its own timers.
 pub const DATA_SHARDS: u32 = 8;
 
-/// Number of voters per shard, if the cluster has enough nodes.
-pub const VOTERS_MAX: usize = 3;
+/// Number of voters per shard in most clusters that have enough nodes.
+pub const VOTERS_DEFAULT: usize = 3;
+
+/// Number of voters per shard beside a default pool with three or four parity fragments.
+pub const VOTERS_MAX: usize = 5;
+
+/// Free bytes that a further member needs for each byte of rows. A compaction keeps the old files until it has written
+/// the new ones.
+pub(crate) const ROOM_PER_ROW_BYTE: u64 = 2;
 
 /// A learner (a member that receives the log but does not vote) is allowed to become a voter when it is at most this
 /// many entries behind. That many entries fit into one call.

@@ -1,8 +1,8 @@
 //! The role `server`: metadata, storage, gateway and replicator in one process, with the same code as in a cluster of
 //! many processes.
 //!
-//! The parts call each other directly, without sockets or encoding. With three or more directories the metadata has
-//! three members, each on a directory of its own.
+//! The parts call each other directly, without sockets or encoding. The metadata has up to five members, each on a
+//! directory of its own.
 //!
 //! # Crash
 //! If the server crashes during its first start, the next start finishes the work. This is possible because disks are
@@ -21,8 +21,8 @@ use cairn_config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
 use cairn_directories::CLUSTER_KEY_FILE;
 use cairn_directories::cluster_key::{ClusterKeySource, check_cluster_key, known_cluster_key};
 use cairn_directories::credentials::{self, ROOT_PAIR_FILE, RootPair};
-use cairn_metadata::MetadataClient;
 use cairn_metadata::limits::REPLACE_AFTER;
+use cairn_metadata::{MetadataClient, MetadataCopies};
 use cairn_model::ClusterKey;
 use cairn_repair::{Healer, HealerSettings, grow_map};
 use cairn_runtime::{Context, Instant, OnExit, boxed, files};
@@ -162,7 +162,11 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     upgrade::watch(&context, &process.platform, &members.client, server);
     announce(&config, &cluster, &readable, console_url.as_deref());
     let completing = context.tasks.child();
-    completing.spawn("metadata members", OnExit::Ignore, member_changes::run(members, Arc::clone(&disks)));
+    completing.spawn(
+        "metadata members",
+        OnExit::Ignore,
+        member_changes::run(members, Arc::clone(&disks), config.members),
+    );
     Ok(Box::pin(async move {
         stop_edge.await;
         completing.shutdown(config.common.stop_timeout).await;
@@ -237,8 +241,12 @@ fn find_or_generate_root_pair(config: &ServerConfig, context: &Context) -> Resul
 
 /// Opens the metadata of a stopped server for an admin command, and returns a client.
 pub async fn open_metadata(context: &Context, data: &[PathBuf], nodes: &RunningMembers) -> Result<MetadataClient> {
-    let settings =
-        MemberSettings { memory: MemoryBudget::of_offline_command(), replace_after: REPLACE_AFTER, feed_space: None };
+    let settings = MemberSettings {
+        memory: MemoryBudget::of_offline_command(),
+        replace_after: REPLACE_AFTER,
+        feed_space: None,
+        copies: MetadataCopies::Auto,
+    };
     let data = examine(data).await?;
     data.iter().filter(|one| one.needs_conversion).try_for_each(|one| format0::refuse(&one.directory))?;
     let open = Members::open(MemberOpener::new(context, settings, &Sizes::default()), &data, nodes);

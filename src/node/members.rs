@@ -18,8 +18,10 @@ use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_catalog::rows::{ClusterRow, NodeProfile};
 use cairn_directories as directories;
-use cairn_metadata::limits::VOTERS_MAX;
-use cairn_metadata::{HealthBoard, IdentityRecord, MetadataClient, MetadataNode, NodeStatus, ShardStatus, add_member};
+use cairn_metadata::limits::VOTERS_DEFAULT;
+use cairn_metadata::{
+    HealthBoard, IdentityRecord, MetadataClient, MetadataCopies, MetadataNode, NodeStatus, ShardStatus, add_member,
+};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, OnExit, TaskHandle, files, kv};
 use cairn_types::{ClusterId, NodeId, ShardId};
@@ -111,9 +113,7 @@ pub(crate) struct Members {
 enum Found {
     Member,
     /// A disk that has no member, and has enough free space for one.
-    FreeDisk {
-        claim: Bytes,
-    },
+    FreeDisk(FreeDisk),
     FullDisk,
     NoDisk,
     Failure {
@@ -122,14 +122,26 @@ enum Found {
     },
 }
 
-/// Returns the number of metadata members for a number of disks.
-pub(super) fn member_count(disks: usize) -> usize {
-    if disks >= VOTERS_MAX { VOTERS_MAX } else { 1 }
+/// A data directory that can take a new member.
+#[derive(Clone)]
+pub(super) struct FreeDisk {
+    pub(super) path: PathBuf,
+    /// The random bytes that identify the directory.
+    pub(super) claim: Bytes,
+    /// Free bytes beyond the reserve.
+    pub(super) room_bytes: u64,
+}
+
+/// Returns the number of members that found a cluster. `member_changes` adds the others right afterwards.
+fn founder_count(disks: usize) -> usize {
+    if disks >= VOTERS_DEFAULT { VOTERS_DEFAULT } else { 1 }
 }
 
 impl Members {
     fn new(mut opener: MemberOpener, running: &RunningMembers, cluster: ClusterId) -> Arc<Self> {
         opener.settings.heartbeat = cairn_metadata::limits::LOCAL_HEARTBEAT;
+        // Until `member_changes` has chosen the shape, and in offline commands, the shards keep all members.
+        opener.settings.copies = MetadataCopies::Five;
         Arc::new(Self {
             client: MetadataClient::new(opener.context.clone(), opener.directory.clone()),
             cluster,
@@ -170,7 +182,7 @@ impl Members {
         data: &[PathBuf],
         running: &RunningMembers,
     ) -> Result<(Arc<Self>, Vec<FounderNode>)> {
-        let ids: Vec<NodeId> = (1..=member_count(data.len()) as u64).map(NodeId).collect();
+        let ids: Vec<NodeId> = (1..=founder_count(data.len()) as u64).map(NodeId).collect();
         let (mut cluster, mut begun, mut free) =
             (ClusterId(opener.context.entropy.bytes()), BTreeMap::new(), Vec::new());
         for path in data.iter().map(|path| PathBuf::from(absolute(path))) {
@@ -234,7 +246,7 @@ impl Members {
             Some(Found::NoDisk) => "is empty".to_owned(),
             Some(Found::Failure { reason, .. }) => format!("cannot be used: {reason}"),
             Some(Found::Member) => format!("has a quarantined member: {}", quarantine?),
-            Some(Found::FreeDisk { .. } | Found::FullDisk) => return None,
+            Some(Found::FreeDisk(_) | Found::FullDisk) => return None,
         };
         Some(format!("{} {trouble}. ", path.display()))
     }
@@ -352,12 +364,11 @@ impl Members {
         member.close().await;
     }
 
-    /// Returns the directories that can take a new member, each with its claim (the random bytes that identify the
-    /// directory).
-    pub(super) fn free_directories(&self) -> Vec<(PathBuf, Bytes)> {
+    /// Returns the directories that can take a new member.
+    pub(super) fn free_directories(&self) -> Vec<FreeDisk> {
         let busy = self.busy.lock().clone();
         let free = |(path, found): (&PathBuf, &Found)| match found {
-            Found::FreeDisk { claim } if !busy.contains(path) => Some((path.clone(), claim.clone())),
+            Found::FreeDisk(disk) if !busy.contains(path) => Some(disk.clone()),
             _ => None,
         };
         self.found.lock().iter().filter_map(free).collect()
@@ -418,10 +429,9 @@ fn shard_without_majority(members: &[NodeStatus]) -> Option<ShardId> {
 fn without_member(path: &Path) -> Result<Found> {
     let Some(claim) = directories::known_claim(path)? else { return Ok(Found::NoDisk) };
     let space = files::space(path)?;
-    Ok(if space.free_bytes < kv::reserve_bytes(space.total_bytes) {
-        Found::FullDisk
-    } else {
-        Found::FreeDisk { claim }
+    Ok(match space.free_bytes.checked_sub(kv::reserve_bytes(space.total_bytes)) {
+        Some(room_bytes) => Found::FreeDisk(FreeDisk { path: path.to_owned(), claim, room_bytes }),
+        None => Found::FullDisk,
     })
 }
 

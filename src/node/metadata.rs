@@ -47,7 +47,8 @@ pub async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop>
     in_directory(&config.data, directories::refuse_minio_data).await?;
     in_directory(&config.data, |data| release::check_metadata_directory(&release::own().info(), data)).await?;
     let admin_listener = AdminListener::bind(&context, &config.common, process.credentials()).await?;
-    let opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
+    let mut opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
+    opener.settings.zone.clone_from(&config.zone);
     let client = MetadataClient::new(context.clone(), opener.directory.clone());
     process.readiness.depend_on(client.clone());
     let admin = AdminListener {
@@ -205,7 +206,7 @@ impl MetadataRole {
         }
     }
 
-    /// Registers the node's address and release if they have changed, and returns the node's state. If the node is
+    /// Registers the node's profile, such as its zone, if it has changed, and returns the node's state. If the node is
     /// quarantined or marked as removed, the shard map decides: the result is `Draining` while the map still names the
     /// node, and `Removed` afterwards.
     async fn check_row(&self, node: &MetadataNode, identity: NodeIdentity) -> Result<NodeState> {
@@ -221,7 +222,8 @@ impl MetadataRole {
         }
         let row = own.context("the node is not registered yet")?.row;
         self.check_name(&row.profile)?;
-        let profile = register::profile(&self.trust.name(), self.config.advertise.to_string(), &["metadata"], "");
+        let address = self.config.advertise.to_string();
+        let profile = register::profile(&self.trust.name(), address, &["metadata"], &self.config.zone);
         if row.profile != profile {
             register::node(&self.client, identity.cluster, row.claim, profile, deadline).await?;
         }

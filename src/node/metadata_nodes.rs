@@ -80,7 +80,7 @@ pub async fn add_metadata_node(
         let message = format!("{address} is quarantined: run `cairn admin metadata remove {}` first", status.node.0);
         return Err(ProcedureError::conflict(message));
     }
-    let profile = register::profile(&status.name, address.to_owned(), &["metadata"], "");
+    let profile = register::profile(&status.name, address.to_owned(), &["metadata"], &status.zone);
     let node = match status.node {
         NodeId(0) => register_new(context, client, cluster, profile, deadline).await.map_err(step_failed)?,
         known => known,

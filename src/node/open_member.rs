@@ -58,6 +58,7 @@ impl MemberOpener {
             budget: KvBudget::new(bytes(Part::MetadataCache) as usize, bytes(Part::WriteBuffers) as usize),
             settings: NodeSettings {
                 replace_after: settings.replace_after,
+                copies: settings.copies,
                 feed_bytes_max: settings.feed_space,
                 log_bytes_before_flush: bytes(Part::MetadataLog),
                 proposed_bytes_max: bytes(Part::MetadataQueue),

@@ -59,6 +59,8 @@ pub enum Bug {
     JointConfigurationKept,
     /// A shard gets a new set of voters although a majority of that set does not answer, so the shard stops.
     SilentVotersTrusted,
+    /// The members of shards are placed without regard to their zones, so one zone can hold a majority.
+    ZoneGetsMajority,
     /// While a member is receiving a snapshot of the shard, the leader removes log entries that the member will need
     /// next.
     LogCutDuringCopy,
@@ -123,7 +125,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    pub const ALL: [Self; 49] = [
+    pub const ALL: [Self; 50] = [
         Self::TokenOutlivesRole,
         Self::LockIgnored,
         Self::OrderByClock,
@@ -145,6 +147,7 @@ impl Bug {
         Self::SwappedIntoGarbage,
         Self::JointConfigurationKept,
         Self::SilentVotersTrusted,
+        Self::ZoneGetsMajority,
         Self::LogCutDuringCopy,
         Self::SliceGivenBeforeTaken,
         Self::CursorBeforeAck,

@@ -133,7 +133,7 @@ fn blobs(page: &HealPage) -> String {
         let voters = match page.fewest_voters {
             _ if page.awaits_voter => return "not healed yet: a shard of the metadata lacks a voter\n".to_owned(),
             None => return "not known to be healed: the voters of a shard are not counted yet\n".to_owned(),
-            Some(3) => "3 voters each".to_owned(),
+            Some(fewest @ 3..) if fewest == page.wanted_voters.unwrap_or(3) => format!("{fewest} voters each"),
             Some(fewest) => format!("fewest voters in a shard: {fewest}"),
         };
         // A place on a missing disk has no published blob here, but it may have the blobs of an upload.
@@ -269,6 +269,9 @@ mod tests {
         let calm = Health { redundancy, shards: 9, fewest_voters: Some(3), ..Health::default() };
         let expected = "blobs below full redundancy: 0 (all places whole, 9 of 9 shards answered, 3 voters each)\n";
         assert_eq!(text(&HealPage::from(&calm)), expected);
+        let of_five =
+            |fewest| text(&HealPage::from(&Health { fewest_voters: Some(fewest), wanted_voters: 5, ..calm.clone() }));
+        assert!(of_five(5).contains("5 voters each") && of_five(3).contains("fewest voters in a shard: 3"));
         let needed = Notice::VoterNeeded(VoterNeeded { voters: 2, is_coming: true, ..VoterNeeded::default() });
         let waiting = Health { fewest_voters: Some(2), notices: vec![needed], ..calm };
         assert!(text(&HealPage::from(&waiting)).starts_with("not healed yet"));

@@ -18,6 +18,7 @@ struct MetadataNodeLine {
     node: u64,
     name: String,
     address: String,
+    zone: String,
     up: bool,
     /// Number of shards of which this node is a member.
     members: u64,
@@ -40,6 +41,7 @@ pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
         node: node.node,
         name: node.name,
         address: node.address,
+        zone: node.zone,
         up: node.up,
     };
     output.print(&nodes.map(line).collect::<Vec<_>>(), |nodes| {
@@ -47,9 +49,9 @@ pub(super) fn list(client: &SignedClient, output: OutputFormat) -> Result<()> {
             let state = if node.up { "up" } else { "down" };
             let numbers = [node.node, node.members, node.leads].map(|number| number.to_string());
             let [id, members, leads] = numbers;
-            [id, node.name.clone(), state.to_owned(), members, leads]
+            [id, node.name.clone(), state.to_owned(), members, leads, node.zone.clone()]
         };
-        table(["NODE", "NAME", "STATE", "SHARDS", "LEADS"], &nodes.iter().map(row).collect::<Vec<_>>())
+        table(["NODE", "NAME", "STATE", "SHARDS", "LEADS", "ZONE"], &nodes.iter().map(row).collect::<Vec<_>>())
     })
 }
 

@@ -206,6 +206,7 @@ mod tests {
                 name: "storage-1".to_owned(),
                 role: "storage".to_owned(),
                 address: "10.0.0.4:7000".to_owned(),
+                zone: String::new(),
                 up: true,
             }],
             disks: vec![disk(1, "active"), disk(2, "down")],

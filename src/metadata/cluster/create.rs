@@ -18,7 +18,7 @@ use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
 use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
-use crate::limits::VOTERS_MAX;
+use crate::limits::VOTERS_DEFAULT;
 use crate::root::set_shard_map;
 use crate::service::{JoinClusterCall, ServiceError};
 
@@ -36,7 +36,7 @@ pub struct NewCluster {
     /// The cluster id, the region, and the first account with its access key.
     pub init: InitCluster,
     /// The first metadata nodes. The three with the lowest ids become the first voting members of all shards. The
-    /// leader of the root shard later spreads the shards over the other nodes.
+    /// leader of the root shard later gives the shards their shape, and spreads them over the nodes.
     pub founders: Vec<Founder>,
     /// Number of shards besides the root shard; see [`crate::limits::DATA_SHARDS`].
     pub data_shards: u32,
@@ -80,7 +80,7 @@ pub async fn create_cluster(
     if nodes.is_empty() || nodes.len() != new.founders.len() {
         return Err(CreateClusterError::Founders);
     }
-    let voters: Vec<NodeId> = nodes.iter().copied().take(VOTERS_MAX).collect();
+    let voters: Vec<NodeId> = nodes.iter().copied().take(VOTERS_DEFAULT).collect();
     let mut map = ShardMap::initial(new.data_shards.max(1), &voters);
     map.hosts = nodes.iter().copied().collect();
     for node in nodes {

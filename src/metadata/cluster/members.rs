@@ -71,8 +71,8 @@ pub async fn remove_member(client: &MetadataClient, node: NodeId, deadline: Inst
     remove_member_keeping(client, node, 2, deadline).await
 }
 
-/// Like [`remove_member`], but at least `others_min` other working nodes must remain, instead of two. A shard shrinks
-/// to a single voter only after [`set_allows_one_voter`](crate::MetadataNode::set_allows_one_voter) was called.
+/// Like [`remove_member`], but at least `others_min` other working nodes must remain, instead of two. One is always
+/// enough beside a learner that has failed, because the shard then loses nothing that it still has.
 #[boxed]
 pub async fn remove_member_keeping(
     client: &MetadataClient,
@@ -82,9 +82,14 @@ pub async fn remove_member_keeping(
 ) -> Result<(), MemberError> {
     let map = client.refresh_shard_map(deadline).await?;
     let answers = client.status(client.context().clock.now() + HELLO_TIMEOUT).await;
+    let own = answers.iter().find(|(host, _)| *host == node).and_then(|(_, status)| of_host(node, status.clone()));
     let others = answers.into_iter().filter(|(host, _)| *host != node && map.hosts.contains(host));
     let others: Vec<NodeStatus> = others.filter_map(|(host, status)| of_host(host, status)).collect();
-    let lacks_voters = |shard: &ShardId| others.iter().filter(|other| can_vote(other, *shard)).count() < others_min;
+    let lacks_voters = |shard: &ShardId| {
+        let has_failed = own.as_ref().is_none_or(|own| !own.has_working_member(*shard));
+        let needed = if has_failed && is_learner(node, *shard, &others) { 1 } else { others_min };
+        others.iter().filter(|other| can_vote(other, *shard)).count() < needed
+    };
     if let Some(shard) = shards_of(&map, node).find(lacks_voters) {
         return Err(MemberError::LastVoters { shard });
     }
@@ -102,6 +107,12 @@ pub async fn remove_member_keeping(
         }
         client.context().clock.sleep(RETRY_PAUSE_MAX).await;
     }
+}
+
+/// Returns whether one of `others` leads `shard`, and has `node` as a learner.
+fn is_learner(node: NodeId, shard: ShardId, others: &[NodeStatus]) -> bool {
+    let led = others.iter().flat_map(|other| other.shards.iter().filter(|one| one.leader == Some(other.node)));
+    led.filter(|one| one.shard == shard).flat_map(|one| &one.members).any(|one| one.node == node && !one.is_voter)
 }
 
 /// Returns whether a node has a working member of `shard`, or could start one.

@@ -19,6 +19,7 @@ use crate::limits::{COPY_BUDGETS_MAX, FLUSH_CHECK_INTERVAL, LOG_FILES_MAX, LOG_F
 pub(super) async fn run(node: Arc<Node>) {
     let context = node.context.clone();
     let mut flushed = context.clock.now();
+    node.measure_rows().await;
     loop {
         let pause = context.clock.sleep_about(FLUSH_CHECK_INTERVAL);
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
@@ -55,6 +56,13 @@ impl Node {
             self.failed.lock().insert(shard.id, failure);
             self.shards.write().remove(&shard.id);
             shard.stop().await;
+        }
+    }
+
+    async fn measure_rows(&self) {
+        match self.kv.file_bytes().await {
+            Ok(bytes) => self.space.rows.store(bytes, Ordering::Relaxed),
+            Err(error) => tracing::debug!(%error, "the size of the rows could not be read"),
         }
     }
 
@@ -122,6 +130,7 @@ impl Node {
         for shard in self.all_shards() {
             shard.flush(is_pressed, &self.space, self.settings.entries_kept).await;
         }
+        self.measure_rows().await;
         if is_pressed {
             // Entries that cannot be purged yet need not stay in memory: they can be read from disk.
             self.log.shrink(self.settings.log_bytes_before_flush / 2);
@@ -179,12 +188,26 @@ impl Shard {
 pub(super) struct LogSpace {
     free: AtomicU64,
     reserve: u64,
+    /// Size of the files of the rows, which share the device with the log.
+    rows: AtomicU64,
 }
 
 impl LogSpace {
     /// Starts with unlimited free space, until the first check.
     pub(super) fn new(reserve: u64) -> Self {
-        Self { free: AtomicU64::new(u64::MAX), reserve }
+        Self { free: AtomicU64::new(u64::MAX), reserve, rows: AtomicU64::new(0) }
+    }
+
+    pub(super) fn rows_bytes(&self) -> u64 {
+        self.rows.load(Ordering::Relaxed)
+    }
+
+    /// Returns the free bytes beyond the reserve; 0 until the first check.
+    pub(super) fn room_bytes(&self) -> u64 {
+        match self.free.load(Ordering::Relaxed) {
+            u64::MAX => 0,
+            free => free.saturating_sub(self.reserve),
+        }
     }
 
     /// Notes the free bytes. Returns the new value of `is_short` if it has changed, otherwise `None`.

@@ -97,6 +97,10 @@ impl Shard {
         if !Bug::SilentVotersTrusted.is_planted() && !self.has_ready_majority(node, &to).await {
             return Err(ServiceError::Busy);
         }
+        // The old voters must agree too. A majority of two is both, so the majority of `to` does not imply it.
+        if from.len() == 2 && to.len() == 1 && !self.has_ready_majority(node, &from).await {
+            return Err(ServiceError::Busy);
+        }
         let present = self.membership();
         if present.get_joint_config()[..] != [from.clone()] || !to.difference(&from).all(|new| self.is_up_to_date(*new))
         {
@@ -156,7 +160,12 @@ impl Shard {
     /// the leader of the root shard notices that the node still has a copy of the shard.
     async fn change(&self, node: &Node, change: ChangeMembers<NodeId, EmptyNode>) -> Result<(), ServiceError> {
         let before = self.membership();
-        let changed = self.raft.change_membership(change, false).await.map_err(|error| change_error(&error))?;
+        // A voter that leaves a single voter behind stays as a learner, so that the shard keeps its second copy.
+        let keeps_copy = match &change {
+            ChangeMembers::ReplaceAllVoters(voters) => voters.len() == 1,
+            _ => before.get_joint_config().last().is_some_and(|voters| voters.len() == 1),
+        };
+        let changed = self.raft.change_membership(change, keeps_copy).await.map_err(|error| change_error(&error))?;
         let after = changed.membership.unwrap_or_else(|| before.clone());
         let at = Some(LogIdRecord::of(changed.log_id));
         let removed = before.nodes().map(|(member, _)| *member).filter(|member| after.get_node(member).is_none());

@@ -68,7 +68,7 @@ pub use self::start::StartError;
 use crate::limits::STOP_GRACE;
 use crate::log::LogStore;
 use crate::raft::SenderStart;
-use crate::root::{HealthBoard, Leases};
+use crate::root::{HealthBoard, Leases, ShardShape};
 use crate::service::{Directory, MetadataService, NodeStatus};
 use crate::state::FlushRounds;
 
@@ -108,7 +108,7 @@ pub(crate) struct Node {
     /// Whether the node is about to stop.
     is_leaving: watch::Sender<bool>,
     has_free_directory: AtomicBool,
-    allows_one_voter: AtomicBool,
+    server_shape: Mutex<Option<ShardShape>>,
     directory_format: Mutex<FormatNumber>,
     /// Held while the identity or a generation changes.
     changing: tokio::sync::Mutex<()>,
@@ -177,9 +177,10 @@ impl MetadataNode {
         self.0.has_free_directory.store(has_one, Ordering::Relaxed);
     }
 
-    /// Notes whether a shard may shrink to a single voter, as in a `cairn server` with fewer than three disks.
-    pub fn set_allows_one_voter(&self, is_allowed: bool) {
-        self.0.allows_one_voter.store(is_allowed, Ordering::Relaxed);
+    /// Notes the shape that `cairn server` has chosen. It follows from the server's disks, which the number of metadata
+    /// nodes does not show while a member is being replaced.
+    pub fn set_server_shape(&self, shape: ShardShape) {
+        *self.0.server_shape.lock() = Some(shape);
     }
 
     /// Notes the format number that the process has durably written to the node's directory. The node shows the number
@@ -268,8 +269,8 @@ impl Node {
         self.has_free_directory.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn allows_one_voter(&self) -> bool {
-        self.allows_one_voter.load(Ordering::Relaxed)
+    pub(crate) fn server_shape(&self) -> Option<ShardShape> {
+        *self.server_shape.lock()
     }
 
     pub(crate) fn leases(&self) -> &Leases {

@@ -160,7 +160,7 @@ fn build(
         start: OnceLock::new(),
         is_leaving: watch::Sender::new(false),
         has_free_directory: AtomicBool::new(false),
-        allows_one_voter: AtomicBool::new(false),
+        server_shape: Mutex::default(),
         directory_format: Mutex::default(),
         changing: tokio::sync::Mutex::default(),
         space: LogSpace::new(log_reserve_bytes),

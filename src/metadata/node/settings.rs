@@ -6,6 +6,7 @@ use cairn_catalog::format::Release;
 use cairn_types::MIB;
 
 use crate::limits::{FLUSH_INTERVAL, HEARTBEAT, LEASE, LOG_BYTES_BEFORE_FLUSH, PROPOSED_BYTES_MAX, REPLACE_AFTER};
+use crate::root::MetadataCopies;
 
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
@@ -29,6 +30,9 @@ pub struct NodeSettings {
     pub lease: Duration,
     /// Time without a sign of life after which a voter is replaced.
     pub replace_after: Duration,
+    pub copies: MetadataCopies,
+    /// The failure domain of the node; empty if it has none.
+    pub zone: String,
     /// The release that the node acts as. Only tests change it.
     pub release: Release,
 }
@@ -46,6 +50,8 @@ impl Default for NodeSettings {
             heartbeat: HEARTBEAT,
             lease: LEASE,
             replace_after: REPLACE_AFTER,
+            copies: MetadataCopies::Auto,
+            zone: String::new(),
             release: Release::Current,
         }
     }

@@ -32,6 +32,10 @@ impl Node {
             is_short: self.space.is_short(),
             is_log_slow: self.log.writes().is_slow(),
             is_log_stuck: self.log.writes().current_wait() >= DURABLE_WAIT_MAX,
+            zone: self.settings.zone.clone(),
+            metadata_copies: self.settings.copies,
+            rows_bytes: self.space.rows_bytes(),
+            room_bytes: self.space.room_bytes(),
             release: self.settings.release.info(),
             directory_format: *self.directory_format.lock(),
             ..NodeStatus::default()

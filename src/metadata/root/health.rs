@@ -15,7 +15,7 @@ use cairn_types::NodeId;
 use cairn_types::record::Record;
 use parking_lot::Mutex;
 
-use super::plan::VoterLack;
+use super::plan::{VoterCount, VoterLack};
 use crate::limits::{
     REPORT_BYTES_MAX, REPORT_PLACES_MAX, REPORTING_NODES_MAX, SILENCE_MAX, STUCK_BLOBS_MAX, SUMMARY_AGE_MAX,
 };
@@ -55,7 +55,7 @@ struct Content {
     /// The healer's last summary, and when it was made.
     health: Option<(Instant, Health)>,
     /// Shards with too few live voters. `None` until this leader has asked the metadata nodes for their status.
-    lacking_voters: Option<Vec<VoterLack>>,
+    voters: Option<VoterCount>,
 }
 
 impl HealthBoard {
@@ -89,20 +89,25 @@ impl HealthBoard {
     }
 
     /// Notes which shards lack live voters. Changes nothing if `term` is over.
-    pub(crate) fn set_lacking_voters(&self, term: u64, lacks: Vec<VoterLack>) {
-        self.update(term, |content| content.lacking_voters = Some(lacks));
+    pub(crate) fn set_voters(&self, term: u64, count: VoterCount) {
+        self.update(term, |content| content.voters = Some(count));
     }
 
-    /// Returns the shards that have fewer than three live voters. `None` if this node does not lead the root shard, or
-    /// has not asked the other metadata nodes yet.
+    /// Returns the last count of the voters. `None` if this node does not lead the root shard, or has not asked the
+    /// other metadata nodes yet.
+    pub fn voters(&self) -> Option<VoterCount> {
+        self.with_content(|content| content.voters.clone()).flatten()
+    }
+
+    /// Returns the shards that lacked live members in the last count.
     pub fn lacking_voters(&self) -> Option<Vec<VoterLack>> {
-        self.with_content(|content| content.lacking_voters.clone()).flatten()
+        self.voters().map(|count| count.lacks)
     }
 
     /// Forgets which shards lack voters. The next check of the members finds that out again. Call this when a member
     /// has just stopped.
     pub fn forget_voters(&self) {
-        self.with_content(|content| content.lacking_voters = None);
+        self.with_content(|content| content.voters = None);
     }
 
     /// Stores the report of a storage node, and returns the places that the storage node must fill.
@@ -159,7 +164,7 @@ impl Reports {
 impl Content {
     fn new(term: u64, now: Instant) -> Self {
         let reports = Reports { term, since: now, nodes: BTreeMap::new() };
-        Self { reports, heard: now, work: None, health: None, lacking_voters: None }
+        Self { reports, heard: now, work: None, health: None, voters: None }
     }
 
     fn take_report(&mut self, mut report: ReportCall, now: Instant) -> Result<ReportAnswer, ServiceError> {
@@ -281,7 +286,7 @@ mod tests {
             case.board.set_work(1, BTreeMap::new());
             case.board.set_health(1, Health::default());
             assert_eq!(case.board.health(), Ok(Health::default()));
-            case.board.set_lacking_voters(1, Vec::new());
+            case.board.set_voters(1, super::VoterCount { shape: crate::ShardShape::Three, lacks: Vec::new() });
             assert_eq!(case.board.lacking_voters(), Some(Vec::new()));
             case.lead_in(3);
             assert!(case.board.reports().unwrap().nodes.is_empty());

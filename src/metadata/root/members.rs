@@ -1,6 +1,6 @@
-//! Keeps three live voters (members that count for the majority) in every shard. Asks all metadata nodes which shards
-//! they host, and lets [`plan`](super::plan) choose the next steps. Then tells the leaders of the shards to carry out
-//! these steps. Active only on the leader of the root shard.
+//! Keeps the members of the [wanted shape](super::shape) in every shard. Asks all metadata nodes which shards they
+//! host, and lets [`plan`](super::plan) choose the next steps. Then tells the leaders of the shards to carry out these
+//! steps. Active only on the leader of the root shard.
 //!
 //! # Crash
 //! The next leader sees the same members and continues the work. It does not know how long a voter was silent before
@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cairn_catalog::command::{MapChange, SetMaps};
+use cairn_catalog::format::METADATA_COPIES_FORMAT;
 use cairn_catalog::query::{GetMembers, Members};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::MapKind;
@@ -20,7 +21,10 @@ use cairn_runtime::select::{Either, select};
 use cairn_types::record::Record;
 use cairn_types::{NodeId, NodeState, ShardId, UnixMillis};
 
-use super::plan::{Host, Member, ShardView, Step, Survey, lacking_voters, next_steps};
+use super::plan::{Host, Member, ShardView, Step, Survey, VoterCount, lacking_voters, next_steps};
+use super::shape::{
+    MetadataCopies, ShapeFacts, ShapeReader, ShardShape, places_in_zones, room_for_member, wanted_shape,
+};
 use crate::client::{MetadataClient, Route};
 use crate::error::MetadataError;
 use crate::limits::{BACKGROUND_TIMEOUT, HELLO_TIMEOUT, MEMBERS_CHECK_INTERVAL};
@@ -32,6 +36,7 @@ pub(crate) async fn run_members(node: Arc<Node>) {
     let context = node.context().clone();
     let client = MetadataClient::new(context.clone(), node.directory().clone());
     let mut listening: Option<Heard> = None;
+    let mut facts = ShapeReader::default();
     loop {
         let pause = context.clock.sleep_about(MEMBERS_CHECK_INTERVAL);
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
@@ -43,18 +48,25 @@ pub(crate) async fn run_members(node: Arc<Node>) {
         };
         let known = listening.take().filter(|heard| heard.term == term);
         let heard = listening.insert(known.unwrap_or_else(|| Heard::new(term, context.clock.now())));
-        if let Err(error) = turn(&node, &client, heard).await {
+        if let Err(error) = turn(&node, &client, heard, &mut facts).await {
             tracing::info!(%error, "the members of the shards could not be checked; the next check tries again");
         }
     }
 }
 
-async fn turn(node: &Node, client: &MetadataClient, heard: &mut Heard) -> Result<(), MetadataError> {
+async fn turn(
+    node: &Node,
+    client: &MetadataClient,
+    heard: &mut Heard,
+    facts: &mut ShapeReader,
+) -> Result<(), MetadataError> {
     let clock = &node.context().clock;
     let deadline = clock.now() + BACKGROUND_TIMEOUT;
     let map = client.refresh_shard_map(deadline).await?;
     let registered = registered(client, deadline).await?;
-    // Ask the nodes last. The two reads above can take seconds, and the plan needs fresh answers.
+    let format = facts.format(client, deadline).await?;
+    let parity = facts.parity(client, map.hosts.len(), deadline).await?;
+    // Ask the nodes last. The reads above can take seconds, and the plan needs fresh answers.
     let statuses = client.status(clock.now() + HELLO_TIMEOUT).await;
     let statuses: Vec<NodeStatus> = statuses.into_iter().filter_map(|(node, status)| of_host(node, status)).collect();
     let now = clock.now();
@@ -62,17 +74,40 @@ async fn turn(node: &Node, client: &MetadataClient, heard: &mut Heard) -> Result
     heard.note(&statuses, now);
     let hosts = hosts(&map, &registered, &statuses, clock.wall());
     let shards = std::iter::once(ShardId::ROOT).chain(map.shards.iter().map(|shard| shard.id));
+    let has_all_shapes = format >= METADATA_COPIES_FORMAT;
+    let zones = if has_all_shapes { zones(&registered) } else { BTreeMap::new() };
+    let of_hosts: Vec<&str> = map.hosts.iter().map(|host| zones.get(host).map_or("", String::as_str)).collect();
+    let facts = ShapeFacts { format, places: places_in_zones(&of_hosts), parity, copies: node.settings().copies };
     let survey = Survey {
+        shape: shape(node.server_shape(), facts, &map, &statuses),
+        has_all_shapes,
+        zones,
         led_for: now.duration_since(heard.since),
         replace_after: node.settings().replace_after,
         has_free_directory: node.has_free_directory(),
-        allows_one_voter: node.allows_one_voter(),
+        allows_one_voter: node.server_shape() == Some(ShardShape::Single),
         hosts,
         shards: shards.map(|shard| view(shard, &statuses, heard, now)).collect(),
     };
-    node.health_board().set_lacking_voters(heard.term, lacking_voters(&survey));
+    node.health_board().set_voters(heard.term, VoterCount { shape: survey.shape, lacks: lacking_voters(&survey) });
     futures::future::join_all(next_steps(&survey).into_iter().map(|step| take(node, step, deadline))).await;
     record_members(client, &map, &survey, deadline).await
+}
+
+/// Returns the shape towards which the shards are planned. If the nodes disagree on `metadata-copies`, the larger shape
+/// wins. Otherwise each election in the root shard could add or delete members.
+fn shape(of_server: Option<ShardShape>, facts: ShapeFacts, map: &ShardMap, statuses: &[NodeStatus]) -> ShardShape {
+    if facts.format < METADATA_COPIES_FORMAT {
+        return ShardShape::Three;
+    }
+    let wish = |copies: MetadataCopies| wanted_shape(ShapeFacts { copies, ..facts });
+    let hosts = statuses.iter().filter(|status| map.hosts.contains(&status.node));
+    of_server.unwrap_or_else(|| hosts.map(|status| wish(status.metadata_copies)).fold(wish(facts.copies), Ord::max))
+}
+
+fn zones(registered: &Members) -> BTreeMap<NodeId, String> {
+    let with_zone = registered.nodes.iter().filter(|known| !known.row.profile.zone.is_empty());
+    with_zone.map(|known| (known.node, known.row.profile.zone.clone())).collect()
 }
 
 /// Returns the status if the node can hold members. Returns `None` if the call failed, if another node answered at the
@@ -121,6 +156,7 @@ impl Heard {
 
 /// Describes the metadata nodes that the shard map lists as hosts.
 fn hosts(map: &ShardMap, registered: &Members, statuses: &[NodeStatus], wall: UnixMillis) -> BTreeMap<NodeId, Host> {
+    let room = room_for_member(statuses.iter().map(|status| status.rows_bytes).max().unwrap_or_default());
     let host = |node: &NodeId| {
         let row = registered.nodes.iter().find(|known| known.node == *node).map(|known| &known.row);
         let host = Host {
@@ -128,6 +164,7 @@ fn hosts(map: &ShardMap, registered: &Members, statuses: &[NodeStatus], wall: Un
             is_up: statuses.iter().any(|status| status.node == *node && status.is_started && !status.is_full),
             is_held: row.is_some_and(|row| row.held_until > wall),
             is_stuck: statuses.iter().any(|status| status.node == *node && is_stuck(status)),
+            lacks_room: statuses.iter().any(|status| status.node == *node && status.room_bytes <= room),
         };
         (*node, host)
     };

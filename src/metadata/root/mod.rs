@@ -1,7 +1,6 @@
 //! Additional duties of the root shard's leader: it tracks the *lease* of each session (the time left until the session
-//! must be renewed), fences expired sessions in every shard, completes abandoned bucket deletions, and keeps three live
-//! voters (members that count for the majority) in every shard. It also keeps the reports of storage nodes for the
-//! healer.
+//! must be renewed), fences expired sessions in every shard, completes abandoned bucket deletions, and keeps the wanted
+//! members in every shard. It also keeps the reports of storage nodes for the healer.
 //!
 //! # Invariants
 //! Leases only decide when to fence. Safety comes from the shards, which refuse the work of fenced sessions. A new
@@ -18,6 +17,7 @@ mod members;
 mod plan;
 #[cfg(test)]
 mod plan_tests;
+mod shape;
 
 use std::sync::Arc;
 
@@ -29,7 +29,10 @@ use self::fence::Fencing;
 pub use self::health::{HealthBoard, ReceivedReport, Reports};
 pub(crate) use self::leases::Leases;
 pub(crate) use self::members::{of_host, run_members, set_shard_map};
-pub use self::plan::VoterLack;
+pub use self::plan::{VoterCount, VoterLack};
+pub use self::shape::{
+    MetadataCopies, ShapeFacts, ShapeReader, ShardShape, members_for_disks, room_for_member, wanted_shape,
+};
 use crate::client::MetadataClient;
 use crate::limits::{BACKGROUND_TIMEOUT, DELETION_CHECK_INTERVAL, LEASE_CHECK_INTERVAL};
 use crate::node::Node;

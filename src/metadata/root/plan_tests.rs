@@ -1,18 +1,21 @@
-//! Tests `plan.rs`, which decides how the members of the shards change. The tests apply the planned steps to a model of
+//! Tests `plan`, which decides how the members of the shards change. The tests apply the planned steps to a model of
 //! the shards until no step is left. A *voter* counts for the majority; a *learner* is a new member that only receives
 //! data.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cairn_catalog::format::METADATA_COPIES_FORMAT;
 use cairn_types::{NodeId, ShardId};
-use proptest::prelude::{prop_assert, proptest};
+use proptest::collection::vec;
+use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
 
 use super::plan::{Host, Member, ShardView, Step, Survey, VoterLack, lacking_voters, next_steps};
+use super::shape::{MetadataCopies, ShapeFacts, ShardShape, places_in_zones, wanted_shape};
 use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, REPLACE_AFTER, VOTER_LAG_MAX};
 use crate::service::{MemberChange, VoterChange};
 
-const UP: Host = Host { is_wanted: true, is_up: true, is_held: false, is_stuck: false };
+const UP: Host = Host { is_wanted: true, is_up: true, is_held: false, is_stuck: false, lacks_room: false };
 const VOTER: Member =
     Member { is_voter: true, lag: 0, has_answered: true, silence: Duration::ZERO, is_unfit_to_lead: false };
 
@@ -29,6 +32,9 @@ fn shard(id: u32, voters: &[u64]) -> ShardView {
 /// Makes a survey of nodes 1 to `nodes`, all up, with these voters for each shard. The first voter leads.
 fn survey(nodes: u64, voters: &[&[u64]]) -> Survey {
     Survey {
+        shape: ShardShape::Three,
+        has_all_shapes: false,
+        zones: BTreeMap::new(),
         led_for: LEADERS_SETTLE,
         replace_after: REPLACE_AFTER,
         has_free_directory: false,
@@ -59,6 +65,7 @@ fn changes(survey: &Survey) -> Vec<MemberChange> {
 }
 
 fn apply(survey: &mut Survey, step: Step) {
+    let allows_one_voter = survey.shape.voters() == 1;
     let shard = survey.shards.iter_mut().find(|shard| shard.shard == step.shard).expect("a shard of the survey");
     assert_eq!(shard.leader, Some(step.leader));
     match step.change {
@@ -73,9 +80,12 @@ fn apply(survey: &mut Survey, step: Step) {
         }
         MemberChange::Lead(node) => shard.leader = Some(node),
         MemberChange::SetVoters(change) => {
-            assert!(change.to.len() >= 2 || change.from.len() < 2, "a shard must not shrink to one voter");
+            assert!(
+                change.to.len() >= 2 || change.from.len() < 2 || allows_one_voter,
+                "a shard must not shrink to one voter"
+            );
             assert!(change.to.contains(&step.leader));
-            shard.members.retain(|node, member| change.to.contains(node) || !member.is_voter);
+            shard.members.retain(|node, member| change.to.contains(node) || !member.is_voter || change.to.len() == 1);
             shard.members.iter_mut().for_each(|(node, member)| member.is_voter = change.to.contains(node));
         }
         MemberChange::FinishChange => shard.is_joint = false,
@@ -304,7 +314,179 @@ fn a_member_that_is_unfit_to_lead_is_the_last_choice_for_a_leadership() {
     assert_eq!(changes(&survey)[0], MemberChange::Lead(NodeId(3)));
 }
 
+/// Like `survey`, in a cluster that has all shapes.
+fn shaped(shape: ShardShape, nodes: u64, voters: &[&[u64]]) -> Survey {
+    Survey { shape, has_all_shapes: true, ..survey(nodes, voters) }
+}
+
+/// Puts node 1 into the zone of the first letter, node 2 into that of the second, and so on.
+fn in_zones(zones: &str, survey: Survey) -> Survey {
+    Survey { zones: (1..).map(NodeId).zip(zones.chars().map(String::from)).collect(), ..survey }
+}
+
+/// Describes each shard: "1 (2)" is voter 1 with learner 2.
+fn members(survey: &Survey) -> Vec<String> {
+    let name =
+        |(node, member): (&NodeId, &Member)| if member.is_voter { node.0.to_string() } else { format!("({})", node.0) };
+    survey.shards.iter().map(|shard| shard.members.iter().map(name).collect::<Vec<_>>().join(" ")).collect()
+}
+
+/// Like `settle`, and returns each state that the root shard passes through.
+fn history(survey: &mut Survey) -> Vec<String> {
+    let mut states = vec![members(survey).remove(0)];
+    for _ in 0..200 {
+        next_steps(survey).into_iter().for_each(|step| apply(survey, step));
+        states.push(members(survey).remove(0));
+    }
+    assert_eq!(changes(survey), []);
+    states.dedup();
+    states
+}
+
+fn pair() -> Survey {
+    let mut survey = shaped(ShardShape::Pair, 2, &[&[1], &[1]]);
+    settle(&mut survey);
+    survey
+}
+
+fn survives_each_zone(survey: &Survey, shard: &ShardView) -> bool {
+    let voters = || shard.members.iter().filter(|(_, member)| member.is_voter).map(|(node, _)| &survey.zones[node]);
+    voters().all(|lost| 2 * voters().filter(|zone| *zone != lost).count() > voters().count())
+}
+
+#[test]
+fn two_nodes_get_a_voter_and_a_standing_learner_which_stays_when_it_is_silent() {
+    let mut survey = pair();
+    assert_eq!(members(&survey), ["1 (2)"; 2]);
+    assert_eq!(lacking_voters(&survey), []);
+    silence(&mut survey, 2, 2 * REPLACE_AFTER);
+    assert_eq!(changes(&survey), []);
+    assert_eq!(lacking_voters(&survey)[0], VoterLack { shard: ShardId::ROOT, live: Some(1), has_free_node: false });
+}
+
+#[test]
+fn shards_with_two_voters_keep_both_copies_and_end_with_the_same_voter() {
+    let mut survey = shaped(ShardShape::Pair, 2, &[&[2, 1], &[1, 2], &[2]]);
+    assert_eq!(history(&mut survey), ["1 2", "1 (2)"]);
+    assert_eq!(members(&survey), ["1 (2)"; 3]);
+}
+
+#[test]
+fn either_member_of_a_pair_can_leave() {
+    for (leaving, expected) in [(1, vec!["1 (2)", "1 2", "(1) 2", "2"]), (2, vec!["1 (2)", "1"])] {
+        let mut survey = Survey { shape: ShardShape::Single, ..pair() };
+        survey.hosts.remove(&NodeId(leaving));
+        assert_eq!(history(&mut survey), expected);
+        assert_eq!(members(&survey)[1], members(&survey)[0]);
+    }
+}
+
+#[test]
+fn a_learner_leaves_only_when_its_replacement_is_up_to_date() {
+    let mut survey = pair();
+    survey.hosts.remove(&NodeId(2));
+    survey.hosts.insert(NodeId(3), UP);
+    for shard in &mut survey.shards {
+        shard.members.insert(NodeId(3), Member { is_voter: false, lag: VOTER_LAG_MAX + 1, ..VOTER });
+    }
+    assert_eq!(changes(&survey), []);
+    survey.shards[0].members.insert(NodeId(3), Member { is_voter: false, ..VOTER });
+    assert_eq!(history(&mut survey), ["1 (2) (3)", "1 (3)"]);
+}
+
+#[test]
+fn a_shard_grows_and_shrinks_without_an_even_number_of_voters() {
+    let mut survey = Survey { shape: ShardShape::Three, ..pair() };
+    survey.hosts.insert(NodeId(3), UP);
+    assert_eq!(history(&mut survey), ["1 (2)", "1 (2) (3)", "1 2 3"]);
+    survey.hosts.extend([(NodeId(4), UP), (NodeId(5), UP)]);
+    survey.shape = ShardShape::Five;
+    assert_eq!(history(&mut survey).iter().map(|state| state.matches('(').count()).collect::<Vec<_>>(), [0, 1, 2, 0]);
+    assert_eq!(members(&survey), ["1 2 3 4 5"; 2]);
+    survey.shape = ShardShape::Three;
+    survey.hosts.retain(|node, _| node.0 <= 3);
+    assert_eq!(history(&mut survey), ["1 2 3 4 5", "1 2 3"]);
+    survey.shape = ShardShape::Pair;
+    survey.hosts.remove(&NodeId(1));
+    assert_eq!(history(&mut survey), ["1 2 3", "2 3", "2 (3)"]);
+}
+
+#[test]
+fn five_voters_stay_while_a_node_is_down() {
+    let mut survey = shaped(ShardShape::Three, 6, &[&[1, 2, 3, 4, 5]]);
+    silence(&mut survey, 6, Duration::ZERO);
+    assert_eq!(changes(&survey), []);
+    survey.hosts.insert(NodeId(6), UP);
+    assert_eq!(changes(&survey), [voters(&[1, 2, 3, 4, 5], &[1, 2, 3])]);
+}
+
+#[test]
+fn a_node_without_room_gets_no_further_member_but_may_replace_a_voter() {
+    let mut survey = shaped(ShardShape::Five, 5, &[&[1, 2, 3]]);
+    survey.hosts.extend([4, 5].map(|node| (NodeId(node), Host { lacks_room: true, ..UP })));
+    assert_eq!(changes(&survey), []);
+    assert_eq!(lacking_voters(&survey), [VoterLack { shard: ShardId::ROOT, live: Some(3), has_free_node: false }]);
+    silence(&mut survey, 3, REPLACE_AFTER);
+    assert_eq!(changes(&survey), [MemberChange::Add(NodeId(4))]);
+}
+
+#[test]
+fn the_voter_of_a_lost_zone_is_replaced_elsewhere_and_returns_with_its_zone() {
+    let mut survey = in_zones("aabc", shaped(ShardShape::Three, 4, &[&[1, 3, 4]]));
+    silence(&mut survey, 4, REPLACE_AFTER);
+    settle(&mut survey);
+    assert_eq!(members(&survey), ["1 2 3"]);
+    survey.hosts.insert(NodeId(4), UP);
+    settle(&mut survey);
+    assert_eq!(members(&survey), ["1 3 4"]);
+}
+
+#[test]
+fn a_move_does_not_replace_a_briefly_silent_voter_of_another_zone() {
+    let mut survey = in_zones("aabc", shaped(ShardShape::Three, 4, &[&[1, 3, 4]]));
+    survey.shards[0].members.insert(NodeId(2), Member { is_voter: false, ..VOTER });
+    silence(&mut survey, 4, Duration::ZERO);
+    assert_eq!(changes(&survey), []);
+}
+
 proptest! {
+    #[test]
+    fn every_shard_comes_to_survive_each_zone_and_never_stops_doing_so(
+        zones in "[a-d]{3,8}", orders in vec(vec(0..100u8, 8), 1..10), begins_with_five: bool, parity in 2..=4u8,
+    ) {
+        let nodes = zones.len() as u64;
+        let first = |order: &Vec<u8>| {
+            let mut voters: Vec<u64> = (1..=nodes).collect();
+            voters.sort_by_key(|node| order[*node as usize - 1]);
+            voters.truncate(if begins_with_five && nodes >= 5 { 5 } else { 3 });
+            voters
+        };
+        let firsts: Vec<Vec<u64>> = orders.iter().map(first).collect();
+        let names: Vec<&str> = zones.matches(|_| true).collect();
+        let places = places_in_zones(&names);
+        let copies = MetadataCopies::Auto;
+        let shape = wanted_shape(ShapeFacts { format: METADATA_COPIES_FORMAT, places, parity, copies });
+        let mut survey = in_zones(&zones, shaped(shape, nodes, &firsts.iter().map(Vec::as_slice).collect::<Vec<_>>()));
+        let safe = |survey: &Survey| survey.shards.iter().filter(|shard| survives_each_zone(survey, shard)).count();
+        for _ in 0..200 {
+            let steps = next_steps(&survey);
+            if steps.is_empty() {
+                break;
+            }
+            for step in steps {
+                let before = safe(&survey);
+                apply(&mut survey, step);
+                prop_assert!(safe(&survey) >= before, "{survey:?}");
+            }
+        }
+        prop_assert_eq!(changes(&survey), []);
+        prop_assert!(survey.shards.iter().all(|shard| shard.members.len() == shape.voters()), "{survey:?}");
+        prop_assert!(lacking_voters(&survey).is_empty());
+        if names.iter().collect::<std::collections::BTreeSet<_>>().len() >= 3 {
+            prop_assert_eq!(safe(&survey), survey.shards.len());
+        }
+    }
+
     #[test]
     fn members_and_leaders_come_to_rest_evenly_spread(
         nodes in 3..8u64, shards in 1..12usize, is_silent: bool, is_removed: bool,

@@ -355,6 +355,8 @@ record! {
         9 => pub fewest_voters: Option<u64>,
         /// At most one entry for each reason.
         10 => pub waits: Vec<Wait>,
+        /// The number of voters that each shard should have; 0 while unknown.
+        11 => pub wanted_voters: u64,
     }
 }
 

@@ -5,6 +5,8 @@ use cairn_tls::{Identity, Refusals};
 use cairn_types::record::record;
 use cairn_types::{ClusterId, Digest128, FormatNumber, Generation, LogIndex, NodeId, ShardId};
 
+use crate::root::MetadataCopies;
+
 record! {
     /// Progress of a member of a shard, as its leader sees it.
     #[derive(Copy, Eq)]
@@ -113,6 +115,13 @@ record! {
         110 => pub is_log_slow: bool,
         /// Whether the log has waited for a sync for longer than any request waits.
         111 => pub is_log_stuck: bool,
+        /// The node's setting `zone`.
+        130 => pub zone: String,
+        131 => pub metadata_copies: MetadataCopies,
+        /// Size of the files that hold the node's rows, as of its last flush.
+        132 => pub rows_bytes: u64,
+        /// Free bytes on the node's device beyond its reserve; 0 until they are measured.
+        133 => pub room_bytes: u64,
     }
 }
 

@@ -523,7 +523,7 @@ fn the_only_member_moves_to_another_node_where_one_voter_is_allowed() {
     SimWorld::run(381, |world| async move {
         let mut cluster = cluster_with_spares(&world, 2, 1).await;
         let load = Load::start(&cluster).await;
-        cluster.nodes.iter().flatten().for_each(|node| node.set_allows_one_voter(true));
+        cluster.nodes.iter().flatten().for_each(|node| node.set_server_shape(crate::ShardShape::Single));
         add_member(&cluster.client, id(1), cluster.deadline(60)).await.unwrap();
         remove_member_keeping(&cluster.client, id(0), 1, cluster.deadline(120)).await.unwrap();
         cluster.crash(0).await;

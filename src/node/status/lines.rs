@@ -80,6 +80,7 @@ pub(super) fn nodes(members: &Members, responses: &Responses) -> Vec<NodeLine> {
             name: member.row.profile.name.clone(),
             role: shown_role(member, &responses.sessions),
             address: member.row.profile.address.clone(),
+            zone: member.row.profile.zone.clone(),
             up: responses.is_up(member.node),
         })
         .collect()

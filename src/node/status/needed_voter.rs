@@ -1,6 +1,6 @@
 //! Makes a starting metadata node report "not ready" while some shard needs it as a voter (a member that votes in
-//! Raft). A shard needs the node if the shard has fewer than three working voters, and the node is not one of its
-//! voters yet.
+//! Raft). A shard needs the node if the shard has fewer than three working voters, or fewer than all of five, and the
+//! node is not one of its voters yet. A standing learner is ready once it is up to date.
 //!
 //! Suppose that a new node replaces a node whose data was wiped. The new node is empty at first, so the shard lacks one
 //! voter. If the new node reported itself as ready, Kubernetes would be allowed to stop another voter, and the shard
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cairn_metadata::limits::VOTERS_MAX;
+use cairn_metadata::limits::VOTERS_DEFAULT;
 use cairn_metadata::{MetadataClient, MetadataNode, NodeStatus};
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, OnExit};
@@ -82,7 +82,10 @@ impl ShardsInNeed {
 /// because its voters are unknown then.
 fn may_need(responses: &Responses, shard: ShardId, node: NodeId) -> bool {
     let Some(voters) = responses.voters(shard) else { return true };
-    !voters.contains(&node) && voters.iter().filter(|voter| responses.can_store(**voter, shard)).count() < VOTERS_MAX
+    let working = voters.iter().filter(|voter| responses.can_store(**voter, shard)).count();
+    // Beside a single voter, a learner votes only together with a second learner, which may never come.
+    let is_standing = voters.len() == 1 && responses.can_store(node, shard);
+    !voters.contains(&node) && !is_standing && working < voters.len().max(VOTERS_DEFAULT)
 }
 
 #[cfg(test)]
@@ -96,7 +99,7 @@ mod tests {
     fn status(node: u64, voters: &[u64]) -> NodeStatus {
         let member =
             |id: &u64| MemberStatus { node: NodeId(*id), is_voter: voters.contains(id), ..MemberStatus::default() };
-        let members = [1, 2, 3, 11].iter().map(member).collect();
+        let members = [1, 2, 3, 4, 5, 11].iter().map(member).collect();
         let root = ShardStatus { shard: ShardId::ROOT, leader: Some(NodeId(1)), members, ..ShardStatus::default() };
         NodeStatus { node: NodeId(node), is_started: true, shards: vec![root], ..NodeStatus::default() }
     }
@@ -109,7 +112,10 @@ mod tests {
     #[test]
     fn a_shard_needs_a_node_until_it_has_three_working_voters_or_the_node_is_a_voter() {
         assert!(is_new_node_needed(&[1, 2, 3], &[1, 2, 11]), "a voter is dead");
-        assert!(is_new_node_needed(&[1], &[1, 11]), "after a restore");
+        assert!(is_new_node_needed(&[1], &[1]), "after a restore");
+        assert!(!is_new_node_needed(&[1], &[1, 11]), "a standing learner");
+        assert!(is_new_node_needed(&[1, 2], &[1, 2, 11]), "the third voter");
+        assert!(is_new_node_needed(&[1, 2, 3, 4, 5], &[1, 2, 3, 4, 11]), "one of five voters is dead");
         assert!(is_new_node_needed(&[1, 2, 3], &[2, 3, 11]), "the leader is silent");
         assert!(!is_new_node_needed(&[1, 2, 3], &[1, 2, 3, 11]), "a fourth node");
         assert!(!is_new_node_needed(&[1, 11], &[1, 11]), "a cluster of two nodes");

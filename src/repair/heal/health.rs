@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_catalog::query::{MemberDisk, MemberNode, Members};
 use cairn_catalog::rows::DiskState;
-use cairn_metadata::limits::VOTERS_MAX;
 use cairn_metadata::{
     DiskHealth, DomainNeeded, EndangeredBlobs, Health, NodeHealth, Notice, PlaceName, RebuildProgress, Redundancy,
-    Reports, RoomNeeded, SilentShards, StuckBlob, TooManyMissing, VoterLack, VoterNeeded, Wait,
+    Reports, RoomNeeded, ShardShape, SilentShards, StuckBlob, TooManyMissing, VoterCount, VoterLack, VoterNeeded, Wait,
 };
 use cairn_placement::{AbandonedPlace, ClusterMap, Danger, FailureDomain, PlacementGroup, StuckPlace, StuckReason};
 use cairn_runtime::Instant;
@@ -37,9 +36,8 @@ pub(super) struct Summary<'a> {
     pub(super) waits: &'a [Wait],
     /// The nodes that keep metadata. Filled only while a disk is being drained.
     pub(super) metadata_nodes: &'a BTreeSet<NodeId>,
-    /// Shards with fewer than three live voters (members that count for the Raft majority). `None` if this is not known
-    /// yet.
-    pub(super) lacking_voters: Option<&'a [VoterLack]>,
+    /// The count of live voters (members that count for the Raft majority). `None` if this is not known yet.
+    pub(super) voters: Option<&'a VoterCount>,
 }
 
 impl Summary<'_> {
@@ -54,6 +52,7 @@ impl Summary<'_> {
             stuck: self.stuck_blobs(),
             shards: self.shards,
             fewest_voters: self.fewest_voters(),
+            wanted_voters: self.voters.map_or(0, |count| count.shape.voters() as u64),
             waits: self.waits.to_vec(),
             ..Health::default()
         }
@@ -170,15 +169,18 @@ impl Summary<'_> {
         if self.stuck.iter().any(|stuck| stuck.reason == StuckReason::NeedsRoom) {
             notices.push(self.room_needed());
         }
-        notices.extend(self.lacking_voters.unwrap_or_default().iter().filter_map(voter_needed));
+        if let Some(count) = self.voters {
+            notices.extend(count.lacks.iter().filter_map(|lack| voter_needed(lack, count.shape)));
+        }
         notices
     }
 
     /// Returns the smallest number of live voters in any shard, or `None` if that is unknown, for example because a
     /// shard has no leader.
     fn fewest_voters(&self) -> Option<u64> {
-        let mut live = self.lacking_voters?.iter().map(|lack| lack.live);
-        live.try_fold(VOTERS_MAX, |fewest, live| Some(fewest.min(live?))).map(|fewest| fewest as u64)
+        let count = self.voters?;
+        let mut live = count.lacks.iter().map(|lack| lack.live);
+        live.try_fold(count.shape.voters(), |fewest, live| Some(fewest.min(live?))).map(|fewest| fewest as u64)
     }
 
     fn domain_needed(&self, group: &PlacementGroup) -> Notice {
@@ -229,9 +231,9 @@ impl Summary<'_> {
 
 /// Returns the notice about a shard that lacks live voters. Returns `None` if the shard has no leader, because the
 /// summary already lists such a shard as not answering. Also returns `None` if the shard has one live voter and no
-/// other node could become a voter. That is normal in a cluster with one metadata node.
-fn voter_needed(lack: &VoterLack) -> Option<Notice> {
-    let live = lack.live.filter(|live| *live > 1 || lack.has_free_node)?;
+/// other node could become a voter. That is normal in a cluster with one metadata node, but not in a pair.
+fn voter_needed(lack: &VoterLack, shape: ShardShape) -> Option<Notice> {
+    let live = lack.live.filter(|live| *live > 1 || lack.has_free_node || shape == ShardShape::Pair)?;
     Some(Notice::VoterNeeded(VoterNeeded {
         shard: lack.shard,
         voters: live as u64,
@@ -242,11 +244,14 @@ fn voter_needed(lack: &VoterLack) -> Option<Notice> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Notice, ShardId, VoterLack, voter_needed};
+    use super::{Notice, ShardId, ShardShape, VoterLack, voter_needed};
 
     #[test]
     fn a_shard_that_has_lost_a_voter_causes_a_notice() {
-        let needed = |live, has_free_node| match voter_needed(&VoterLack { shard: ShardId(2), live, has_free_node }) {
+        let needed = |live, has_free_node| match voter_needed(
+            &VoterLack { shard: ShardId(2), live, has_free_node },
+            ShardShape::Three,
+        ) {
             Some(Notice::VoterNeeded(needed)) => Some((needed.voters, needed.is_coming)),
             _ => None,
         };
@@ -254,5 +259,7 @@ mod tests {
         assert_eq!(needed(Some(1), true), Some((1, true)));
         assert_eq!(needed(Some(1), false), None, "the cluster has one metadata node");
         assert_eq!(needed(None, true), None, "the shard has no leader");
+        let alone = VoterLack { shard: ShardId(2), live: Some(1), has_free_node: false };
+        assert!(voter_needed(&alone, ShardShape::Pair).is_some(), "the standing learner is missing");
     }
 }

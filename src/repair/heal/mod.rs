@@ -133,7 +133,7 @@ impl Healer {
         }
 
         let plan = plan(map, &disks, &counts, &mut memory.repairs, self.settings);
-        let lacking_voters = board.lacking_voters();
+        let voters = board.voters();
         let released = memory.abandoned.released(&plan.map, &plan.abandoned, counted);
         let left = left_bytes(&plan, &reports, &counts.known);
         let summary = Summary {
@@ -152,7 +152,7 @@ impl Healer {
             released: &released,
             waits: &waits(&plan, &disks, &memory.repairs, &released),
             metadata_nodes: &metadata_nodes,
-            lacking_voters: lacking_voters.as_deref(),
+            voters: voters.as_ref(),
         };
         let progress = memory.rate.progress(&reports, left.values().sum(), now);
         let update = MapUpdate { expected: epoch, map: &plan.map };

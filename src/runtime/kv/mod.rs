@@ -89,6 +89,8 @@ pub trait Kv: Send + Sync + 'static {
     fn try_write(&self, batch: &[KvWrite]) -> io::Result<bool>;
     /// Makes everything written before the call durable.
     async fn flush(&self) -> io::Result<()>;
+    /// Returns the size of the files that hold the flushed rows.
+    async fn file_bytes(&self) -> io::Result<u64>;
     /// Returns a view of the present state, which later writes do not change.
     fn snapshot(&self) -> Arc<dyn KvRead>;
     /// Starts to replace all rows in `ranges`.

@@ -50,6 +50,10 @@ impl Kv for HookedKv {
         self.inner.flush().await
     }
 
+    async fn file_bytes(&self) -> io::Result<u64> {
+        self.inner.file_bytes().await
+    }
+
     fn snapshot(&self) -> Arc<dyn KvRead> {
         self.inner.snapshot()
     }

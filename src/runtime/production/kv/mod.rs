@@ -301,6 +301,16 @@ impl Kv for RocksKv {
         self.run(|inner| inner.flush().map(|()| inner.adjust_blob_collection())).await
     }
 
+    async fn file_bytes(&self) -> io::Result<u64> {
+        let db = Arc::clone(&self.0.db);
+        let read = self.0.readers.run(move || {
+            let bytes =
+                |name: &str| db.property_int_value(name).map(Option::unwrap_or_default).map_err(io::Error::other);
+            Ok(bytes("rocksdb.live-sst-files-size")? + bytes("rocksdb.live-blob-file-size")?)
+        });
+        read.await
+    }
+
     fn snapshot(&self) -> Arc<dyn KvRead> {
         Arc::new(View::new(Arc::clone(&self.0.db)))
     }

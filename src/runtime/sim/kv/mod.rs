@@ -257,6 +257,10 @@ impl Kv for Mount {
         })
     }
 
+    async fn file_bytes(&self) -> io::Result<u64> {
+        self.with(|engine| Ok(engine.durable.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()))
+    }
+
     fn snapshot(&self) -> Arc<dyn KvRead> {
         Arc::new(self.view())
     }

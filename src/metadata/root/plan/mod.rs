@@ -2,15 +2,19 @@
 //! shard collects.
 //!
 //! A *voter* is a member that counts for the majority. A new member starts as a *learner*, which only receives data.
-//! Once the learner is up to date, it becomes a voter, usually in place of another one.
+//! Once the learner is up to date, it becomes a voter, usually in place of another one. Only in the shape
+//! [`ShardShape::Pair`] does a learner stay one.
 //!
 //! # Invariants
-//! A shard takes one step at a time. No step reduces a shard to a single voter, except in a `cairn server` with fewer
-//! than three disks. A majority of each new set of voters, and each new leader, has answered in this very survey and is
-//! up to date.
+//! A shard takes one step at a time. No step reduces a shard to a single voter, unless that is its shape. A majority of
+//! each new set of voters, and each new leader, has answered in this very survey and is up to date. A move of a working
+//! voter never puts more voters into a crowded zone (L4).
 //!
 //! Nothing is remembered between two decisions: a learner is the only sign that a member is being moved to another
 //! node. So any leader of the root shard can continue such a move.
+
+mod learners;
+mod moves;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,21 +22,29 @@ use std::time::Duration;
 use cairn_types::planted::Bug;
 use cairn_types::{NodeId, ShardId};
 
-use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, MOVES_MAX, VOTER_LAG_MAX, VOTERS_MAX};
+use super::shape::{ShardShape, crowding};
+use crate::limits::{LEADERS_SETTLE, MEMBER_SILENCE_MAX, VOTER_LAG_MAX};
 use crate::service::{MemberChange, VoterChange};
 
 /// The metadata nodes and the members of the shards, as the root's leader sees them.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Survey {
+    pub(super) shape: ShardShape,
+    /// Whether the cluster has reached `METADATA_COPIES_FORMAT`. Until then the members change as in release 0.2.0:
+    /// each shard grows towards three voters, one at a time.
+    pub(super) has_all_shapes: bool,
     /// How long this node has been the root's leader.
     pub(super) led_for: Duration,
     /// Time without a sign of life after which a voter is replaced.
     pub(super) replace_after: Duration,
     /// Whether `cairn server` has an unused directory, in which it can start another metadata node to replace a voter.
     pub(super) has_free_directory: bool,
-    /// Whether a shard may shrink from two voters to one.
+    /// Whether a shard may shrink from two voters to one even without `has_all_shapes`.
     pub(super) allows_one_voter: bool,
     pub(super) hosts: BTreeMap<NodeId, Host>,
+    /// The zones of the nodes that have one.
+    pub(super) zones: BTreeMap<NodeId, String>,
+    /// The root shard comes first.
     pub(super) shards: Vec<ShardView>,
 }
 
@@ -48,6 +60,8 @@ pub(super) struct Host {
     pub(super) is_held: bool,
     /// Whether the node's key-value engine seems to hang, so that a new member on the node could not work.
     pub(super) is_stuck: bool,
+    /// Whether the node's device is too full for a member that a shard can do without.
+    pub(super) lacks_room: bool,
 }
 
 /// A shard, as its leader describes it.
@@ -86,7 +100,7 @@ pub(super) struct Step {
     pub(super) change: MemberChange,
 }
 
-/// A shard with fewer than [`VOTERS_MAX`] live voters.
+/// A shard with fewer live members than its shape has.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct VoterLack {
     pub shard: ShardId,
@@ -96,8 +110,18 @@ pub struct VoterLack {
     pub has_free_node: bool,
 }
 
-/// Returns the next step of each shard that needs one. If no shard needs repair, may return a step that balances
-/// members or leaders across the nodes.
+/// The result of a count of the live voters.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct VoterCount {
+    pub shape: ShardShape,
+    pub lacks: Vec<VoterLack>,
+}
+
+/// The number of members that each node holds.
+type Seats = BTreeMap<NodeId, usize>;
+
+/// Returns the next step of each shard that needs one. If no shard needs repair, may return a step that spreads
+/// members or leaders over the zones and nodes.
 pub(super) fn next_steps(survey: &Survey) -> Vec<Step> {
     let mut seats = survey.seats();
     let mut steps = Vec::new();
@@ -117,21 +141,21 @@ pub(super) fn next_steps(survey: &Survey) -> Vec<Step> {
     steps
 }
 
-/// Returns the shards that lack live voters.
+/// Returns the shards that lack live voters, or their standing learner.
 pub(super) fn lacking_voters(survey: &Survey) -> Vec<VoterLack> {
     let seats = survey.seats();
+    let is_live =
+        |(node, member): &(&NodeId, &Member)| !survey.is_silent(**node, **member) && survey.host(**node).is_wanted;
     let lack = |shard: &ShardView| {
-        let is_live = |(node, member): &(&NodeId, &Member)| {
-            member.is_voter && !survey.is_silent(**node, **member) && survey.host(**node).is_wanted
-        };
-        let live = shard.leader.map(|_| shard.members.iter().filter(is_live).count());
-        let is_learner_live = |(node, member): (&NodeId, &Member)| !member.is_voter && survey.host(*node).is_up;
-        let has_free_node = survey.has_free_directory
-            || survey.free_node(shard, &seats).is_some()
-            || shard.members.iter().any(is_learner_live);
-        VoterLack { shard: shard.shard, live, has_free_node }
+        let live = shard.leader.map(|_| shard.voters().filter(is_live).count());
+        let level = shard.learners().filter(is_live).filter(|(node, member)| survey.is_ready(**node, **member));
+        let standing = if survey.shape == ShardShape::Pair { level.count() } else { 0 };
+        let is_whole =
+            live.is_some_and(|live| live >= survey.shape.voters() && live + standing >= survey.shape.members());
+        let has_free_node = survey.has_free_directory || survey.is_member_coming(shard, &seats);
+        (!is_whole).then_some(VoterLack { shard: shard.shard, live, has_free_node })
     };
-    survey.shards.iter().map(lack).filter(|lack| lack.live.is_none_or(|live| live < VOTERS_MAX)).collect()
+    survey.shards.iter().filter_map(lack).collect()
 }
 
 impl Survey {
@@ -139,8 +163,7 @@ impl Survey {
         self.hosts.get(&node).copied().unwrap_or_default()
     }
 
-    /// Returns how many members each node holds.
-    fn seats(&self) -> BTreeMap<NodeId, usize> {
+    fn seats(&self) -> Seats {
         let mut seats = BTreeMap::new();
         for node in self.shards.iter().flat_map(|shard| shard.members.keys()) {
             *seats.entry(*node).or_default() += 1;
@@ -148,37 +171,94 @@ impl Survey {
         seats
     }
 
-    /// Returns the next step towards the shard's target state: three live voters on nodes that are allowed to hold
-    /// members, no learners, and no copies of the shard on other nodes.
-    fn repair(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
+    /// Returns the next step towards the shard's target state: the members of `shape`, all live and on nodes that are
+    /// allowed to hold members, and no copies of the shard on other nodes.
+    fn repair(&self, shard: &ShardView, seats: &Seats) -> Option<Step> {
         if shard.is_joint && !Bug::JointConfigurationKept.is_planted() {
             return shard.step(MemberChange::FinishChange);
         }
+        let step = if self.keeps_learners(shard) {
+            self.tend_learners(shard, seats)
+        } else if self.shape.voters() == 1 && shard.voters().count() == 2 {
+            self.demote(shard)
+        } else {
+            self.tend_voters(shard, seats)
+        };
+        // Delete a stray copy only if there is no other change. The node with that copy may just have been chosen as
+        // the new member, and it catches up faster if it keeps the copy.
+        step.or_else(|| shard.step(MemberChange::Remove(*shard.strays.first()?)))
+    }
+
+    /// Returns the next step of a shard in which each learner is meant to vote as soon as it can.
+    fn tend_voters(&self, shard: &ShardView, seats: &Seats) -> Option<Step> {
         let is_lost = |(node, member): &(&NodeId, &Member)| self.is_lost(**node, **member);
         if let Some((learner, _)) = shard.learners().find(is_lost) {
             return shard.step(MemberChange::Remove(*learner));
         }
         let lost = shard.voters().filter(is_lost).max_by_key(|(_, member)| member.silence).map(|(node, _)| *node);
-        let live = shard.voters().filter(|voter| !is_lost(voter)).count();
-        let learner = shard.learners().next();
-        let is_ready = |(node, member): &(&NodeId, &Member)| self.is_ready(**node, **member);
-        let ready = learner.filter(is_ready).map(|(node, _)| *node);
-        // The three values are: whether a voter is missing, whether there is a learner, and the learner if it is ready
-        // to vote.
-        let change = match (live < VOTERS_MAX, learner.is_some(), ready) {
-            (true, _, Some(ready)) => return self.replace(shard, lost, Some(ready)),
-            (true, false, None) => match (self.free_node(shard, seats), lost) {
-                (Some(free), _) => Some(MemberChange::Add(free)),
-                (None, Some(lost)) if self.can_leave(shard, lost) => return self.replace(shard, Some(lost), None),
-                (None, _) => None,
-            },
-            (false, _, Some(ready)) => return self.finish_move(shard, ready, seats),
-            (_, true, None) | (false, false, None) => None,
-        };
-        // Delete a stray copy only if there is no other change. The node with that copy may just have been chosen as
-        // the new member, and it catches up faster if it keeps the copy.
-        let stray = shard.strays.first().copied();
-        change.or_else(|| stray.map(MemberChange::Remove)).and_then(|change| shard.step(change))
+        let live = self.staying_voters(shard);
+        let ready = shard.learners().find(|(node, member)| self.is_ready(**node, **member)).map(|(node, _)| *node);
+        // A shard with more voters than one reaches a single voter through two.
+        let wanted = self.shape.voters().max(2);
+        if live.len() >= wanted {
+            if shard.voters().count() > wanted {
+                return self.shrink(shard, wanted, seats);
+            }
+            return self.finish_move(shard, ready?, seats);
+        }
+        if shard.learners().next().is_some() {
+            return self.replace(shard, lost, Some(ready?));
+        }
+        match self.free_node(shard, seats) {
+            Some(free) => shard.step(MemberChange::Add(free)),
+            None => self.replace(shard, Some(lost.filter(|lost| self.can_leave(shard, *lost))?), None),
+        }
+    }
+
+    /// Returns the step that leaves `wanted` voters. All surplus voters leave at once: on the way from five to three, a
+    /// zone with two of four voters could stop the shard.
+    ///
+    /// Working voters stay while any node is down. That node might be the one whose `metadata-copies` asks for them.
+    fn shrink(&self, shard: &ShardView, wanted: usize, seats: &Seats) -> Option<Step> {
+        let mut candidates = self.staying_voters(shard);
+        if !candidates.iter().all(|node| self.is_ready(*node, shard.members[node])) {
+            return None;
+        }
+        if !self.hosts.values().all(|host| host.is_up || !host.is_wanted) {
+            return (candidates.len() < shard.voters().count()).then(|| self.set_voters(shard, candidates))?;
+        }
+        let mut kept = Vec::new();
+        while kept.len() < wanted {
+            let rank = |node: &&NodeId| {
+                (self.crowding(kept.iter().chain([*node])), held(seats, **node), Some(**node) != shard.leader)
+            };
+            let next = *candidates.iter().min_by_key(rank)?;
+            candidates.retain(|node| *node != next);
+            kept.push(next);
+        }
+        kept.sort_unstable();
+        self.set_voters(shard, kept)
+    }
+
+    /// Returns the voters that need no replacement.
+    fn staying_voters(&self, shard: &ShardView) -> Vec<NodeId> {
+        shard.voters().filter(|(node, member)| !self.is_lost(**node, **member)).map(|(node, _)| *node).collect()
+    }
+
+    /// Counts the voters among `nodes` that are too many for their zone.
+    fn crowding<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> usize {
+        if Bug::ZoneGetsMajority.is_planted() {
+            return 0;
+        }
+        crowding(nodes.into_iter().filter_map(|node| self.zones.get(node)).map(String::as_str), self.shape.voters())
+    }
+
+    /// Returns whether a node runs that can end the shard's lack without an operator.
+    fn is_member_coming(&self, shard: &ShardView, seats: &Seats) -> bool {
+        if self.keeps_learners(shard) {
+            return self.are_learners_coming(shard);
+        }
+        self.free_node(shard, seats).is_some() || shard.learners().any(|(node, _)| self.host(*node).is_up)
     }
 
     fn is_silent(&self, node: NodeId, member: Member) -> bool {
@@ -229,13 +309,17 @@ impl Survey {
     /// Returns the next step to replace the voter `old` with `new`. If `old` is the leader, the step hands the
     /// leadership to another voter. If `old` is the only voter, the step only adds `new`, and a later step removes
     /// `old`.
-    ///
-    /// Returns `None` unless a majority of the resulting voters is ready. Raft needs that majority from the moment at
-    /// which the change begins, and cannot take the change back.
     fn replace(&self, shard: &ShardView, old: Option<NodeId>, new: Option<NodeId>) -> Option<Step> {
         let old = old.filter(|_| shard.voters().count() > 1);
-        let from: Vec<NodeId> = shard.voters().map(|(node, _)| *node).collect();
-        let to: Vec<NodeId> = from.iter().copied().filter(|node| Some(*node) != old).chain(new).collect();
+        self.set_voters(shard, shard.voter_ids().filter(|node| Some(*node) != old).chain(new).collect())
+    }
+
+    /// Returns the next step towards the voters `to`. If the leader is not among them, the step hands the leadership to
+    /// a voter that is.
+    ///
+    /// Returns `None` unless a majority of `to` is ready. Raft needs that majority from the moment at which the change
+    /// begins, and cannot take the change back.
+    fn set_voters(&self, shard: &ShardView, to: Vec<NodeId>) -> Option<Step> {
         let counts = |node: NodeId, member: Member| match Bug::SilentVotersTrusted.is_planted() {
             true => member.silence < MEMBER_SILENCE_MAX,
             false => self.is_ready(node, member),
@@ -244,10 +328,12 @@ impl Survey {
         if 2 * ready.count() <= to.len() {
             return None;
         }
-        if old.is_some() && old == shard.leader {
-            let (next, _) = self.successors(shard).min_by_key(|(_, member)| member.is_unfit_to_lead)?;
+        if !to.contains(&shard.leader?) {
+            let staying = self.successors(shard).filter(|(node, _)| to.contains(node));
+            let (next, _) = staying.min_by_key(|(_, member)| member.is_unfit_to_lead)?;
             return shard.step(MemberChange::Lead(*next));
         }
+        let from = shard.voter_ids().collect();
         shard.step(MemberChange::SetVoters(VoterChange { from, to, ..VoterChange::default() }))
     }
 
@@ -256,48 +342,23 @@ impl Survey {
         shard.voters().filter(move |(node, member)| Some(**node) != shard.leader && self.is_ready(**node, **member))
     }
 
-    /// Makes a learner a voter. The learner replaces a silent voter if there is one, otherwise the voter whose node
-    /// holds the most members. If the learner's node now holds more members than that voter's node, the move is
-    /// cancelled and the learner is removed.
-    fn finish_move(&self, shard: &ShardView, learner: NodeId, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
-        if let Some(silent) = self.silent_voter(shard) {
-            return self.replace(shard, Some(silent), Some(learner));
-        }
-        let held = |node: &NodeId| seats.get(node).copied().unwrap_or_default();
-        let fullest =
-            shard.voters().map(|(node, _)| *node).max_by_key(|node| (held(node), Some(*node) != shard.leader));
-        match fullest.filter(|fullest| held(fullest) >= held(&learner)) {
-            Some(fullest) => self.replace(shard, Some(fullest), Some(learner)),
-            None => shard.step(MemberChange::Remove(learner)),
-        }
-    }
-
-    /// Returns the node that should get the next member of a shard: the node that holds the fewest members.
-    fn free_node(&self, shard: &ShardView, seats: &BTreeMap<NodeId, usize>) -> Option<NodeId> {
+    /// Returns the nodes that can take a new member of a shard.
+    fn free_nodes<'a>(&'a self, shard: &'a ShardView) -> impl Iterator<Item = NodeId> + 'a {
         let is_free = |(node, host): &(&NodeId, &Host)| {
             host.is_wanted && host.is_up && !host.is_stuck && !shard.members.contains_key(*node)
         };
-        let free = self.hosts.iter().filter(is_free).map(|(node, _)| *node);
-        free.min_by_key(|node| seats.get(node).copied().unwrap_or_default())
+        self.hosts.iter().filter(is_free).map(|(node, _)| *node)
     }
 
-    /// Begins to move a member away from the node with the most members. The target node must have at least two members
-    /// fewer.
-    fn spread_members(&self, seats: &BTreeMap<NodeId, usize>) -> Option<Step> {
-        let moving = self.shards.iter().filter(|shard| shard.learners().next().is_some()).count();
-        if moving >= MOVES_MAX || self.shards.iter().any(|shard| shard.leader.is_none()) {
-            return None;
-        }
-        let held = |node: NodeId| seats.get(&node).copied().unwrap_or_default();
-        let can_move = |shard: &&ShardView| shard.learners().next().is_none() && self.silent_voter(shard).is_none();
-        let moves = self.shards.iter().filter(can_move).filter_map(|shard| {
-            let free = self.free_node(shard, seats)?;
-            let fullest = shard.voters().map(|(node, _)| held(*node)).max()?;
-            let difference = fullest.checked_sub(held(free)).filter(|difference| *difference >= 2)?;
-            Some((difference, shard, free))
-        });
-        let (_, shard, free) = moves.max_by_key(|(difference, ..)| *difference)?;
-        shard.step(MemberChange::Add(free))
+    /// Returns the node that should get the next member of a shard.
+    fn free_node(&self, shard: &ShardView, seats: &Seats) -> Option<NodeId> {
+        self.best_of(self.free_nodes(shard), shard, seats)
+    }
+
+    /// Chooses a node for a new member: one whose zone is not crowded, and then the one that holds the fewest members.
+    fn best_of(&self, nodes: impl Iterator<Item = NodeId>, shard: &ShardView, seats: &Seats) -> Option<NodeId> {
+        let staying = || shard.members.iter().filter(|(node, member)| !self.is_lost(**node, **member));
+        nodes.min_by_key(|node| (self.crowding(staying().map(|(node, _)| node).chain([node])), held(seats, *node)))
     }
 
     /// Moves the leadership of one shard to a less busy node. That node must lead at least two shards fewer than the
@@ -324,7 +385,15 @@ impl Survey {
     }
 }
 
+fn held(seats: &Seats, node: NodeId) -> usize {
+    seats.get(&node).copied().unwrap_or_default()
+}
+
 impl ShardView {
+    fn voter_ids(&self) -> impl Iterator<Item = NodeId> {
+        self.voters().map(|(node, _)| *node)
+    }
+
     fn voters(&self) -> impl Iterator<Item = (&NodeId, &Member)> {
         self.members.iter().filter(|(_, member)| member.is_voter)
     }
