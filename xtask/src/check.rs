@@ -36,7 +36,7 @@ pub(crate) fn check(places: &Places) -> Result<()> {
 type Check = fn(&Places) -> Result<()>;
 
 /// Returns all checks, the quick ones first.
-fn checks() -> [(&'static str, Check); 13] {
+fn checks() -> [(&'static str, Check); 12] {
     [
         ("lock file", lock_file),
         ("layers", layers::check),
@@ -50,7 +50,6 @@ fn checks() -> [(&'static str, Check); 13] {
         ("lints and format of the console", console_lints),
         ("formatting", formatting),
         ("clippy", clippy),
-        ("documentation", documentation),
     ]
 }
 
@@ -128,7 +127,8 @@ fn clippy(places: &Places) -> Result<()> {
     ]))
 }
 
-fn documentation(places: &Places) -> Result<()> {
+/// Builds the documentation of all crates. Only `make test-all` does so.
+pub(crate) fn documentation(places: &Places) -> Result<()> {
     let mut doc = compiler(places)?;
     doc.args(["doc", "--locked", "--workspace", "--no-deps", "--document-private-items", "--quiet"]);
     run(doc.env("RUSTDOC", places.checkout.join("xtask/rustdoc-wrapper")).env("RUSTDOCFLAGS", "--deny warnings"))

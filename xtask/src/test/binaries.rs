@@ -42,7 +42,7 @@ impl Built {
     }
 
     fn compile(&self, places: &Places, parts: &[Part], stages: &mut Stages) -> Result<()> {
-        if let Some(&part) = parts.iter().find(|&&part| !self.needs_second_binary(part)) {
+        if let Some(&part) = parts.iter().find(|&&part| part != Part::Rustdoc && !self.needs_second_binary(part)) {
             stages.run("build", || self.rocksdb.build(places, &[&["build"], &TARGETS[..]].concat()))?;
             copy(&places.target.join(Profile::Dev.folder()).join("cairn"), &self.binary_for(part))?;
         }
@@ -84,7 +84,7 @@ fn install_tools(places: &Places, parts: &[Part]) -> Vec<Part> {
             .inspect_err(|error| println!("error: tools of the part {name}: {error:#}"))
             .is_err()
     };
-    parts.iter().copied().filter(|part| *part != Part::Rust).filter(has_failed).collect()
+    parts.iter().copied().filter(|part| part.is_python()).filter(has_failed).collect()
 }
 
 fn copy(original: &Path, copy: &Path) -> Result<()> {

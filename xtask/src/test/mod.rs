@@ -34,7 +34,7 @@ pub(crate) fn test_all(places: &Places, arguments: &[String]) -> Result<()> {
 
 /// Runs the client suites, without the faults and Kubernetes.
 pub(crate) fn clients_alone(places: &Places, arguments: &[String]) -> Result<()> {
-    let is_left_out = |part: &Part| matches!(part, Part::Rust | Part::Faults | Part::Kubernetes);
+    let is_left_out = |part: &Part| !part.is_python() || matches!(part, Part::Faults | Part::Kubernetes);
     let parts: Vec<Part> = Part::ALL.into_iter().filter(|part| !is_left_out(part)).collect();
     Run::to_end(places, &Plan::of(&parts).with_options(arguments)?)
 }

@@ -5,6 +5,8 @@ use anyhow::{Context, Result};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Part {
     Rust,
+    /// `cargo doc`, which takes too long for `make check`.
+    Rustdoc,
     Core,
     Cluster,
     Regions,
@@ -22,8 +24,9 @@ pub(super) enum Part {
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 13] = [
+    pub(super) const ALL: [Self; 14] = [
         Self::Rust,
+        Self::Rustdoc,
         Self::Core,
         Self::Cluster,
         Self::Regions,
@@ -46,6 +49,7 @@ impl Part {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Rust => "rust",
+            Self::Rustdoc => "rustdoc",
             Self::Core => "core",
             Self::Cluster => "cluster",
             Self::Regions => "regions",
@@ -60,6 +64,11 @@ impl Part {
             Self::Kubernetes => "kubernetes",
             Self::Hadoop => "hadoop",
         }
+    }
+
+    /// Returns whether pytest runs the part.
+    pub(super) fn is_python(self) -> bool {
+        !matches!(self, Self::Rust | Self::Rustdoc)
     }
 
     /// Returns whether the part has tests that run the previous release beside this build.

@@ -64,7 +64,7 @@ impl Plan {
             }
         }
         if self.scenario.is_some() {
-            self.parts.retain(|part| *part != Part::Rust);
+            self.parts.retain(|part| part.is_python());
         }
         Ok(self)
     }

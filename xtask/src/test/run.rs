@@ -8,18 +8,19 @@ use super::binaries::{self, Built, TARGETS};
 use super::part::Part;
 use super::plan::{Depth, Form, Plan};
 use super::previous_release;
-use crate::clients;
 use crate::places::Places;
 use crate::stage::Stages;
 use crate::tally::{Runner, Tally, Timing};
+use crate::{check, clients};
 
 /// Number of pytest workers. Each runs servers or a whole cluster, and more of those starve each other on two cores.
 const WORKERS: &str = "2";
 /// The pytest mark of load tests. Nothing runs beside them.
 const ALONE: &str = "alone";
-/// Name filters for the simulations that `make test` leaves out: the searches for planted bugs, and the repetition of
-/// the two longest runs.
-const SLOW_PROOFS: [&str; 5] = [
+/// Name filters for the simulations that `make test` leaves out: the searches for planted bugs, the repetition of
+/// the two longest runs, and the long search for a wrong number of failures.
+const SLOW_PROOFS: [&str; 6] = [
+    "both_numbers_agree_in_many_maps",
     "planted_seed::",
     "one_seed_gives_one_log_of_a_migration",
     "one_seed_gives_one_log_of_lifecycle",
@@ -68,6 +69,7 @@ impl<'a> Run<'a> {
             match part {
                 _ if built.without_tools.contains(&part) => self.fail(part.name(), "its tools could not be installed"),
                 Part::Rust => self.rust_tests(&built)?,
+                Part::Rustdoc => self.rustdoc(),
                 _ => self.expecting_tests(part.name(), |run| run.python_tests(&built, part))?,
             }
         }
@@ -88,6 +90,15 @@ impl<'a> Run<'a> {
         println!("error: {name} has failed: {reason}");
         self.failed_stages.push(name.to_owned());
         self.tally += Tally::ONE_FAILURE;
+    }
+
+    /// Counts as one test, which passes if `cargo doc` has no warning.
+    fn rustdoc(&mut self) {
+        let name = Part::Rustdoc.name();
+        match self.stages.run(name, || check::documentation(self.places)) {
+            Ok(()) => self.tally += Tally { passed: 1, ..Tally::default() },
+            Err(error) => self.fail(name, &format!("{error:#}")),
+        }
     }
 
     fn rust_tests(&mut self, built: &Built) -> Result<()> {
