@@ -198,10 +198,7 @@ impl<'a> Fetch<'a> {
                 Some(at) => match select(self.reads.next(), clock.sleep_until(at)).await {
                     Either::Left(end) => end,
                     Either::Right(()) => {
-                        hedge_at = None;
-                        self.trusted.clear();
-                        metrics::counter!("cairn_reads_hedged_total").increment(1);
-                        self.ask_for_reconstruction();
+                        hedge_at = self.hedge().then(|| clock.now() + self.core.latencies.hedge_after());
                         continue;
                     }
                 },
@@ -218,6 +215,17 @@ impl<'a> Fetch<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Stops counting on the unfinished reads, and requests other fragments. Returns whether any was left to request.
+    /// If so, the caller hedges again later, because the new reads may be slow too.
+    fn hedge(&mut self) -> bool {
+        let asked = self.asked.len();
+        self.trusted.clear();
+        self.ask_for_reconstruction();
+        let has_asked = self.asked.len() > asked;
+        metrics::counter!("cairn_reads_hedged_total").increment(has_asked.into());
+        has_asked
     }
 
     /// Processes the result of a read. Returns whether the read returned all its cells undamaged.

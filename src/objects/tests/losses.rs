@@ -75,6 +75,26 @@ fn a_slow_disk_is_hedged() {
 }
 
 #[test]
+fn a_hedge_that_meets_a_second_frozen_disk_is_hedged_again() {
+    on_cluster(6, |cluster| async move {
+        let body = body(BLOB, 11);
+        cluster.put("key", &body).await;
+        for _ in 0..64 {
+            cluster.get("key").await.unwrap();
+        }
+        for (first, second) in (0..6).flat_map(|first| (0..first).map(move |second| (first, second))) {
+            let set_delay = |delay| [first, second].map(|slow| cluster.nodes[slow].faults.lock().read_delay = delay);
+            set_delay(Duration::from_secs(60));
+            let began = cluster.context.clock.now();
+            assert!(cluster.get("key").await.unwrap() == body);
+            let took = cluster.context.clock.now() - began;
+            assert!(took < Duration::from_secs(1), "{took:?} with disks {first} and {second} frozen");
+            set_delay(Duration::ZERO);
+        }
+    });
+}
+
+#[test]
 fn a_read_that_loses_against_a_hedge_may_end_unless_its_disk_hangs() {
     on_cluster(6, |cluster| async move {
         cluster.put("key", &body(BLOB, 11)).await;
