@@ -12,6 +12,7 @@ use cairn_runtime::Context;
 use cairn_runtime::gauges::Samples;
 use cairn_telemetry::metrics::Page;
 
+use super::may_fail::MayFail;
 use super::problems::problems;
 use super::status::{Detail, DiskLine, ShardLine, StatusPage, StatusSource, SurveyCache};
 
@@ -60,6 +61,11 @@ fn samples_of(page: &StatusPage) -> Samples {
     ];
     for (name, value) in counts {
         value.into_iter().for_each(|value| out.add(name, &[], value));
+    }
+    for (unit, line) in page.may_fail.iter().flat_map(MayFail::lines) {
+        for (without, margin) in [("loss", &line.without_loss), ("pause", &line.without_pause)] {
+            out.add("cairn_may_fail", &[("unit", &unit), ("without", &without)], margin.count.into());
+        }
     }
     let found = problems(page);
     for kind in ProblemKind::ALL {

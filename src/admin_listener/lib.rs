@@ -19,6 +19,7 @@ mod heal_page;
 mod health;
 pub mod limits;
 mod listener;
+mod may_fail;
 mod pages;
 mod port;
 mod problems;
@@ -35,6 +36,7 @@ pub use authentication::ConsoleVisitor;
 pub use heal_page::{DiskSummary, HealPage, NodeSummary, StuckLine, obstacles};
 pub use health::{HealthCheck, Readiness};
 pub use listener::{AdminListener, Operations};
+pub use may_fail::{MarginLine, MayFail, ToleranceLine};
 pub use pages::{ShowHealing, ShowStatus};
 pub use port::{AdminPort, PortGuest};
 pub use procedures::{

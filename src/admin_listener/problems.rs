@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cairn_jobs::{Problem, ProblemKind};
 use cairn_text::output::gib;
 
+use super::may_fail;
 use super::procedures::JobLine;
 use super::status::{DiskLine, NodeLine, PoolLine, ShardLine, StatusPage};
 
@@ -30,6 +31,7 @@ pub(crate) fn problems(page: &StatusPage) -> Vec<Problem> {
         .chain(of_two_members(page))
         .chain(of_redundancy(page).or_else(|| of_obstacles(page)))
         .chain(page.pools.iter().filter_map(of_pool))
+        .chain(may_fail::problems(page))
         .chain(of_slow_devices(page))
         .chain(of_restore(page))
         .chain(page.jobs.iter().filter_map(of_job))

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
 use super::heal_page::HealPage;
+use super::may_fail::MayFail;
 use super::problems::problems;
 use super::procedures::JobLine;
 
@@ -83,10 +84,15 @@ pub struct StatusPage {
     pub diverged_shards: Vec<u32>,
     /// The upgrade to a new release that is under way. `None` if there is none.
     pub upgrade: Option<UpgradeLine>,
-    /// How many more disks may fail, whichever they are, before a blob cannot be read. `None` while that is unknown,
-    /// and while blobs are below full redundancy. The metadata has its own bound: each shard needs a majority.
+    /// How many more disks may fail without loss of data, whichever they are: `may_fail.disks.without_loss.count`.
     #[serde(default)]
     pub disks_may_fail: Option<u8>,
+    /// `None` while a shard has no leader, a disk is not yet compared with the others, or a restore is unfinished.
+    #[serde(default)]
+    pub may_fail: Option<MayFail>,
+    /// The storage classes whose pools refuse uploads, because too few disks take writes.
+    #[serde(default)]
+    pub classes_without_uploads: Vec<String>,
     /// Everything that an operator must act on, the most basic problem first.
     #[serde(default)]
     pub problems: Vec<ProblemLine>,

@@ -279,7 +279,9 @@ impl Edge {
 
     fn cluster_status(&self, process: &Process) -> Arc<ClusterStatus> {
         let local = self.local.as_ref().map(|disks| (self.node, disks.storage() as _));
-        Arc::new(ClusterStatus::new(process, self.client.clone(), local))
+        let mut status = ClusterStatus::new(process, self.client.clone(), local);
+        status.keeps_key_on_disks = self.local.as_ref().is_some_and(|disks| disks.options.cluster_key.is_some());
+        Arc::new(status)
     }
 
     /// Returns the component that sends `cairn admin disk` orders to the process that owns the disk.

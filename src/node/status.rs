@@ -3,6 +3,7 @@
 
 mod lines;
 mod links;
+mod may_fail;
 mod members;
 mod needed_voter;
 mod processes;
@@ -10,7 +11,7 @@ mod space;
 mod symptoms;
 mod verdict;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -20,12 +21,14 @@ use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded
 use cairn_catalog::rows;
 use cairn_jobs::{Overview, Problem, ProblemKind};
 use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
+use cairn_placement::PlacementTable;
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
 use cairn_storage::{DiskStatus, FragmentService, RemoteStorage};
-use cairn_types::{DiskId, GroupId, NodeId, ShardId};
+use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
 
 use self::lines::Responses;
+use self::may_fail::{Answers, Stored, classes_without_uploads};
 use self::processes::OwnProblems;
 use super::process::Process;
 
@@ -51,6 +54,8 @@ pub(crate) struct ClusterStatus {
     /// Set only in gateways and `cairn server`.
     jobs: OnceLock<Arc<Overview>>,
     own: OwnProblems,
+    /// Whether this is a `cairn server` that keeps the cluster key in its data directories.
+    pub(super) keeps_key_on_disks: bool,
 }
 
 impl ClusterStatus {
@@ -68,6 +73,7 @@ impl ClusterStatus {
             client,
             local,
             jobs: OnceLock::new(),
+            keeps_key_on_disks: false,
         }
     }
 
@@ -144,15 +150,11 @@ impl ClusterStatus {
         self.client.health(self.context.clock.now() + SUMMARY_WAIT_MAX).await.ok()
     }
 
-    /// Returns the placement groups that hold blobs or take new ones.
-    async fn live_groups(&self, deadline: Instant) -> Option<BTreeSet<GroupId>> {
-        let (_, map) = self.client.cluster_map(deadline).await.ok()??;
-        // The counts cost a query to each shard, and matter only for groups that take no new blobs.
-        let open = map.live_groups(&[]);
-        if open.len() == map.groups.len() {
-            return Some(open);
-        }
-        Some(map.live_groups(&self.client.all_group_counts(deadline).await.ok()?))
+    /// Returns the numbers of blobs in the placement groups, and the ids of all shards.
+    async fn stored(&self, deadline: Instant) -> Option<(Vec<GroupCount>, Vec<ShardId>)> {
+        let map = self.client.shard_map(deadline).await.ok()?;
+        let shards = map.shards.iter().map(|shard| shard.id).chain([ShardId::ROOT]).collect();
+        Some((self.client.all_group_counts(deadline).await.ok()?, shards))
     }
 
     /// Returns two counts: the versions and parts that lack a fragment, and the rows of the garbage table. A count is
@@ -224,7 +226,7 @@ impl StatusSource for ClusterStatus {
     async fn status(&self, detail: Detail) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
         // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
-        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs, live) = futures::join!(
+        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs, stored) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),
             self.client.format(ShardId::ROOT, deadline),
@@ -232,16 +234,25 @@ impl StatusSource for ClusterStatus {
             self.counts(detail, deadline),
             self.summary(),
             self.jobs(detail, deadline),
-            self.live_groups(deadline)
+            self.stored(deadline)
         );
         let disks = lines::disks(&members, &responses);
         // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
         let is_map_trusted = cluster.as_ref().is_some_and(|row| row.unfinished_restore().is_none());
         let degraded_blobs = summary.as_ref().and_then(endangered_blobs).filter(|blobs| *blobs > 0 || is_map_trusted);
         let map = map.ok().flatten().map(|(_, map)| map);
-        let is_whole = degraded_blobs == Some(0) && degraded_versions == Some(0);
-        let proven = map.as_ref().zip(live).filter(|_| is_whole);
         let nodes = lines::nodes(&members, &responses);
+        let table = map.clone().map(|map| PlacementTable::new(Arc::new(map)));
+        let classes_without_uploads =
+            table.iter().flat_map(|table| classes_without_uploads(table, &responses)).collect();
+        let answers = Answers { members: &members, responses: &responses, nodes: &nodes, summary: summary.as_ref() };
+        let may_fail = match (table, stored, &cluster, &format) {
+            (Some(table), Some((counts, shards)), Some(cluster), Ok(root)) if is_map_trusted => {
+                let key = self.key_copies(cluster, &members, &responses).await;
+                answers.may_fail(Stored { table, counts, shards, key, format: root.format })
+            }
+            _ => None,
+        };
         let (jobs, mut reported) = jobs;
         reported.extend(self.own.list(&nodes));
         reported.extend(members::of_full_devices(&responses));
@@ -250,7 +261,9 @@ impl StatusSource for ClusterStatus {
         );
         StatusPage {
             space: map.as_ref().map(|map| space::usable(map, &nodes, &disks)),
-            disks_may_fail: proven.and_then(|(map, live)| lines::disks_may_fail(map, &live, &responses)),
+            disks_may_fail: may_fail.as_ref().map(|numbers| numbers.disks.without_loss.count),
+            may_fail,
+            classes_without_uploads,
             // The admin listener derives them from the other fields.
             problems: Vec::new(),
             notices: Vec::new(),

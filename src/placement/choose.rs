@@ -98,6 +98,12 @@ impl PlacementTable {
         &self.map
     }
 
+    /// Returns the groups of all pools that take the new blobs while every disk is up.
+    pub(crate) fn preferred_groups(&self) -> impl Iterator<Item = &PlacementGroup> {
+        let tiers = self.pools.values().map(|pool| pool.tiers.first().unwrap_or(&pool.last_resort));
+        tiers.flat_map(|tier| &tier.groups).map(|candidate| &self.map.groups[candidate.index])
+    }
+
     /// Chooses a group for a new blob, always in the pool of `class`. The order of preference is:
     ///
     /// 1. groups of the target geometry with all disks `up`;

@@ -1,5 +1,5 @@
 //! Decides where data is stored: which disks form a placement group, which group takes a new blob, which places move to
-//! other disks, and which shard holds a key.
+//! other disks, and which shard holds a key. Also says how many failures the whole cluster survives.
 //!
 //! # Invariants
 //! The disks of a group are in distinct failure domains (P1 in docs/internals/invariants.md). Each group says whether
@@ -31,6 +31,7 @@ mod pool;
 mod pool_changes;
 mod shard_map;
 mod strays;
+mod tolerance;
 mod topology;
 
 pub use choose::{PlacementChoice, PlacementTable};
@@ -47,6 +48,7 @@ pub use pool::{ClassHome, ClassMapping, ClassPool, Pool};
 pub use pool_changes::{ClassRequest, Narrowing, PoolRefusal, Shortage, disks_text};
 pub use shard_map::{ShardInfo, ShardMap, ShardRange};
 pub use strays::StrayFragments;
+pub use tolerance::{KeyCopies, Layout, Margin, MemberHome, Part, Remedy, ShardMember, Tolerance, tolerance};
 
 #[cfg(test)]
 mod properties;

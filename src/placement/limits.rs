@@ -63,3 +63,6 @@ pub const CLASS_PARITY_MAX: u8 = 4;
 /// The pools of classes get no new groups beyond this number of groups in the map. The widest group takes about 110
 /// bytes. So the map stays below the 4 MiB that the root shard accepts, with room for the default pool to grow.
 pub const GROUPS_WITH_POOLS_MAX: usize = 24_000;
+
+/// The number of failure domains from which a pool has its widest geometry, 8+4. More domains add no parity.
+pub(crate) const DOMAINS_FOR_WIDEST: usize = 12;

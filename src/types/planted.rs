@@ -25,6 +25,8 @@ pub enum Bug {
     ConfigurationNeverRefreshed,
     /// After a rename, the version exists under both the old and the new key.
     SecondHolder,
+    /// The number of disks, nodes and zones that may fail counts the fragments, but not the metadata.
+    MetadataNotCounted,
     /// A missing disk is removed from the cluster although no operator asked for it.
     AbsentDiskRemoved,
     /// A rebuilt fragment counts as present before its new disk has read it back, so the old disk may be released too

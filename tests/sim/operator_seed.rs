@@ -56,6 +56,7 @@ async fn scenario(world: &SimWorld, script: &Script) {
         select(Box::pin(operator.follow(&script.steps)), Box::pin(writers.write_steadily())).await;
         operator.wait_until_healed().await;
         oracle.check_at_rest().await;
+        oracle.check_may_fail(&operator.read_may_fail().await).await;
     };
     let Either::Left(()) = select(work, Box::pin(oracle.watch())).await else { unreachable!("the oracle never ends") };
     assert_kept("D1", writers.every_object_reads().await);

@@ -108,6 +108,11 @@ fn the_oracle_detects_a_shard_that_shrinks_onto_a_dead_node() {
 }
 
 #[test]
+fn the_oracle_detects_a_number_of_failures_that_ignores_the_metadata() {
+    is_found(Bug::MetadataNotCounted, operator_seed::watched_run, &["L5 is broken"]);
+}
+
+#[test]
 fn the_oracle_detects_a_drain_that_ignores_an_open_upload() {
     is_found_by_the_oracle(Bug::StagedBlobsIgnored, Step::OutgrowFirstDisk, &["D1 is broken", "can be removed, Cairn"]);
 }

@@ -20,6 +20,7 @@ mod kms_service;
 mod ldap;
 mod lifecycle;
 mod limit;
+mod may_fail;
 mod metadata;
 mod node;
 mod origin;

@@ -8,6 +8,7 @@ use cairn_placement::disks_text;
 use cairn_text::output::{OutputFormat, gib, printable};
 use clap::{Arg, ArgAction, ArgMatches};
 
+use super::may_fail;
 use super::signed_client::SignedClient;
 
 pub(super) fn arguments() -> [Arg; 2] {
@@ -82,6 +83,7 @@ fn summary(page: &StatusPage, to: &mut String) -> fmt::Result {
         None => writeln!(to, "usable space: unknown")?,
     }
     page.pools.iter().try_for_each(|line| pool(line, to))?;
+    may_fail::summary(page.may_fail.as_ref(), to)?;
     if let Some(upgrade) = &page.upgrade {
         let state = if upgrade.can_roll_back {
             "the old release can still come back"
@@ -107,6 +109,7 @@ fn details(page: &StatusPage, to: &mut String) -> fmt::Result {
     page.nodes.iter().try_for_each(|line| node(line, to))?;
     page.disks.iter().try_for_each(|line| disk(line, to))?;
     page.shards.iter().try_for_each(|line| shard(line, to))?;
+    page.may_fail.iter().try_for_each(|numbers| may_fail::details(numbers, to))?;
     if let Some(groups) = &page.groups {
         writeln!(to, "placement groups with a disk down or gone: {} of {}", groups.impaired, groups.all)?;
     }
@@ -220,6 +223,7 @@ mod tests {
         let lines = [
             "2 problems need attention",
             "usable space: 3.0 GiB free of 4.0 GiB",
+            "may fail: unknown",
             "",
             "needs attention:",
             "- disk 2 on node 4 cannot be reached, because its node does not answer",

@@ -10,7 +10,7 @@ use cairn_directories::release;
 use cairn_metadata::{MemberStatus, NodeStatus, ShardStatus};
 use cairn_placement::{ClusterMap, PlacementTable, Pool};
 use cairn_storage::{DiskStatus, WritePace};
-use cairn_types::{DiskId, GroupId, NodeId, NodeState, ShardId};
+use cairn_types::{DiskId, NodeId, NodeState, ShardId};
 
 use crate::replicator;
 
@@ -37,11 +37,21 @@ impl Responses {
         self.storage.values().flatten().filter(|disk| !disk.has_failed())
     }
 
-    /// Returns the voting members of a shard as its leader sees them; `None` if no leader has answered.
-    pub(super) fn voters(&self, shard: ShardId) -> Option<Vec<NodeId>> {
+    /// Returns the disks that would store a fragment, even if slowly.
+    pub(super) fn writable_disks(&self) -> BTreeSet<DiskId> {
+        self.working_disks().filter(|disk| disk.write_pace() <= WritePace::Stalled).map(|disk| disk.disk).collect()
+    }
+
+    /// Returns a shard as its leader sees it; `None` if no leader has answered.
+    pub(super) fn leader_of(&self, shard: ShardId) -> Option<&ShardStatus> {
         let nodes = self.metadata.values();
         let led = nodes.flat_map(|node| node.shards.iter().filter(|one| one.leader == Some(node.node)));
-        let leader = led.filter(|one| one.shard == shard).max_by_key(|one| one.term)?;
+        led.filter(|one| one.shard == shard).max_by_key(|one| one.term)
+    }
+
+    /// Returns the voting members of a shard as its leader sees them; `None` if no leader has answered.
+    pub(super) fn voters(&self, shard: ShardId) -> Option<Vec<NodeId>> {
+        let leader = self.leader_of(shard)?;
         Some(leader.members.iter().filter(|member| member.is_voter).map(|member| member.node).collect())
     }
 
@@ -157,15 +167,6 @@ pub(super) fn groups(map: &ClusterMap, disks: &[DiskLine]) -> GroupCounts {
     GroupCounts { all: map.groups.len() as u64, impaired: impaired as u64 }
 }
 
-/// Returns how many more disks may fail before one of these groups has lost more places than it has parity fragments.
-pub(super) fn disks_may_fail(map: &ClusterMap, groups: &BTreeSet<GroupId>, responses: &Responses) -> Option<u8> {
-    let working: BTreeSet<DiskId> = responses.working_disks().map(|disk| disk.disk).collect();
-    let spare = groups.iter().filter_map(|id| map.group(*id)).map(|group| {
-        group.geometry.parity().saturating_sub(map.lost_places(group, &|disk| !working.contains(&disk)).count())
-    });
-    spare.min()
-}
-
 /// Returns a line for every pool, or nothing if all disks form a single pool.
 pub(super) fn pools(map: ClusterMap, disks: &[DiskLine], responses: &Responses) -> Vec<PoolLine> {
     if map.pools().all(|pool| pool.is_default()) && disks.iter().all(|line| map.label_of(DiskId(line.disk)).is_empty())
@@ -174,8 +175,8 @@ pub(super) fn pools(map: ClusterMap, disks: &[DiskLine], responses: &Responses) 
     }
     let table = PlacementTable::new(Arc::new(map));
     let map = table.map();
-    let writable = responses.working_disks().filter(|disk| disk.write_pace() <= WritePace::Stalled);
-    let writable: BTreeSet<DiskId> = writable.map(|disk| disk.disk).filter(|disk| map.takes_writes(*disk)).collect();
+    let mut writable = responses.writable_disks();
+    writable.retain(|disk| map.takes_writes(*disk));
     let line = |pool: Pool<'_>| {
         let own = || disks.iter().filter(|line| map.label_of(DiskId(line.disk)) == pool.label);
         PoolLine {

@@ -76,7 +76,7 @@ impl ClusterStatus {
 
 /// Returns the disks that have been compared with the others since they were opened. Any other disk might be an old
 /// copy of itself.
-fn audited_disks(summary: &Health, responses: &Responses) -> BTreeSet<DiskId> {
+pub(super) fn audited_disks(summary: &Health, responses: &Responses) -> BTreeSet<DiskId> {
     let openings: BTreeMap<DiskId, u64> = responses.working_disks().map(|disk| (disk.disk, disk.opening)).collect();
     let present = summary.disks.iter().filter(|disk| disk.missing_since.is_none());
     let audited = present.filter(|disk| openings.get(&disk.disk).is_some_and(|now| !disk.may_be_old_copy(*now)));

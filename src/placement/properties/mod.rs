@@ -8,6 +8,7 @@ mod groups;
 mod moves;
 mod pools;
 mod shards;
+mod tolerances;
 
 use std::sync::Arc;
 

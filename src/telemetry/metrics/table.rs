@@ -118,6 +118,11 @@ pub(super) const SECTIONS: &[Section] = &[
             gauge("cairn_shard_lag_entries", &["shard", "node"], "Log entries that a member lacks."),
             gauge("cairn_degraded_versions", &[], "Versions and parts with a fragment that is noted as missing."),
             gauge("cairn_degraded_blobs", &[], "Blobs below full redundancy, including those on missing disks."),
+            gauge(
+                "cairn_may_fail",
+                &["unit", "without"],
+                "How many more of the `unit` (`disk`, `node` or `zone`) may fail `without` a `loss` or a `pause`.",
+            ),
             gauge("cairn_impaired_groups", &[], "Placement groups with a missing disk."),
             gauge("cairn_garbage_rows", &[], "Deleted objects and parts whose space is still taken."),
             gauge("cairn_job_overdue", &["name"], "1 if the background job is overdue, or lacks a replicator."),

@@ -17,18 +17,16 @@ def staged(visit, store):
 
 
 def test_data_is_called_safe_only_if_every_figure_says_so(staged):
-    fragile = "All data is intact, but one failed metadata member stops requests"
-    separate = [node | {"address": "127.0.0.1:7000"} for node in staged.status["nodes"]]
     for changes, expected in [
-        ({"nodes": separate}, "All data is safe; any 2 disks may fail"),
-        ({"disks_may_fail": None}, UNKNOWN),
-        ({"shards": staged.shards_with({})}, fragile),
+        ({"may_fail": staged.disks_may_fail(2, 2)}, "All data is safe; any 2 disks may fail"),
+        ({"may_fail": None}, UNKNOWN),
+        ({"may_fail": staged.disks_may_fail(1, 0)}, "All data is intact, but one failed disk can stop requests"),
         ({"heal": {"unreadable": None, "can_lose": None}}, UNKNOWN),
-        ({"shards": staged.shards_with({}, {}, {"is_learner": True})}, fragile),
+        ({"may_fail": staged.disks_may_fail(0, 0)}, "All data is intact, but a disk failure can lose data"),
         ({"heal": {"awaits_voter": True}}, UNKNOWN),
         ({"heal": {"can_lose": {"1": 5}}}, "Some data is below full redundancy"),
         ({"problems": [{"kind": "of_a_later_release", "text": "news"}]}, UNKNOWN),
-        ({"disks_may_fail": 1}, "All data is safe; any 1 disk may fail"),
+        ({"may_fail": staged.disks_may_fail(1, 1)}, "All data is safe; any 1 disk may fail"),
     ]:
         expect(verdict(staged.show(**changes))).to_have_text(expected)
         expect(mark(staged.console)).to_have_attribute("title", expected)
@@ -68,7 +66,7 @@ def test_a_failed_or_hanging_healer_never_hides_the_status(staged):
     console.page.route(HEAL, lambda route: route.abort())
     expect(shown_count(staged.show())).to_have_text("unknown")
     console.page.route(HEAL, lambda route: held.append(route))
-    expect(verdict(staged.show(disks_may_fail=1))).to_contain_text("any 1 disk")
+    expect(verdict(staged.show(may_fail=staged.disks_may_fail(1, 1)))).to_contain_text("any 1 disk")
     (request,) = held
     request.fulfill(json=staged.heal)
     expect(shown_count(console)).to_have_text("0")
@@ -96,7 +94,7 @@ def test_a_hidden_tab_asks_nothing_and_distrusts_its_figures_afterwards(staged):
 
 
 def test_the_cluster_looks_right_when_healthy(staged):
-    staged.console.sees("Requests fail if more than 1 metadata disk goes down")
+    staged.console.sees("Requests go on after the loss of 1 disk, 0 nodes or 0 zones")
     staged.console.examine("cluster-healthy")
 
 

@@ -10,7 +10,7 @@ from harness.console import Console
 from harness.deployment import Deployment
 from harness.waiting import wait_until
 
-SAFE = "All data is safe; 2 disks may fail, but only 1 of the 3 that hold metadata"
+SAFE = "All data is safe; any 2 disks may fail, and 1 without a pause"
 UNKNOWN = "The state of the data is unknown"
 STATUS, HEAL = re.compile(r"/api/admin/status"), re.compile(r"/api/admin/heal")
 
@@ -59,7 +59,8 @@ class Staged:
         self.console.page.evaluate("document.querySelector('cairn-view').reload()")
         return self.console
 
-    def shards_with(self, *changes: dict) -> list[dict]:
-        shards = copy.deepcopy(self.status["shards"])
-        shards[-1]["members"] = [shards[-1]["members"][0] | change for change in changes]
-        return shards
+    def disks_may_fail(self, without_loss: int, without_pause: int) -> dict:
+        may_fail = copy.deepcopy(self.status["may_fail"])
+        may_fail["disks"]["without_loss"]["count"] = without_loss
+        may_fail["disks"]["without_pause"]["count"] = without_pause
+        return may_fail

@@ -25,8 +25,8 @@ const LOGGED_CHARACTERS_MAX: usize = 1_000;
 impl SimCluster {
     /// Performs an operation of the admin API at the first gateway. The error is the body of the refusal.
     pub(crate) async fn admin<O: AdminOperation>(&self, operation: &O) -> Result<O::Answer, String> {
-        let body = serde_json::to_string(operation).expect("an operation can be written as JSON");
-        let answer = self.first_gateway.ask(signed(O::PATH, body.clone().into())).await;
+        let body = String::from_utf8(operation.body()).expect("JSON is text");
+        let answer = self.first_gateway.ask(signed(&O::METHOD, O::PATH, body.clone().into())).await;
         let (Ok(text) | Err(text)) = &answer;
         log(format!("admin at {} {} {body}: {text:.LOGGED_CHARACTERS_MAX$}", self.first_gateway.name, O::PATH));
         Ok(serde_json::from_str(&answer?).expect("the answer has the operation's type"))
@@ -61,11 +61,12 @@ async fn exchange(request: Request<Bytes>) -> anyhow::Result<String> {
     Ok(text)
 }
 
-fn signed(path: &str, body: Bytes) -> Request<Bytes> {
+fn signed(method: &Method, path: &str, body: Bytes) -> Request<Bytes> {
     let payload = PayloadMode::Signed(Sha256::digest(&body).into());
-    let mut request = Request::post(path).header(HOST, ADMIN_ADDRESS).body(body).expect("a good request");
+    let mut request =
+        Request::builder().method(method).uri(path).header(HOST, ADMIN_ADDRESS).body(body).expect("a good request");
     let signer = Signer::new(ACCESS_KEY.to_owned(), SecretKey::new(SECRET_KEY.to_owned()), REGION.to_owned());
-    let unsigned = UnsignedRequest { method: &Method::POST, path, query: None };
+    let unsigned = UnsignedRequest { method, path, query: None };
     let now = Context::current().clock.wall();
     signer.with_service(SERVICE).sign_headers(unsigned, request.headers_mut(), payload, now).expect("it can be signed");
     request

@@ -14,7 +14,7 @@ use cairn_node::recover::recover;
 use cairn_node::restore::{RestoreOrder, restore};
 use cairn_runtime::Context;
 use cairn_runtime::kv::KvRead;
-use cairn_types::ShardId;
+use cairn_types::{NodeId, ShardId};
 
 use super::installation::node_address;
 use super::{Machine, PATIENCE, SimCluster};
@@ -117,6 +117,23 @@ impl SimCluster {
     /// Returns the status of each metadata member that runs, without a call over the network.
     pub(crate) fn metadata_statuses(&self) -> Vec<NodeStatus> {
         self.members().iter().map(|(member, _)| member.status()).collect()
+    }
+
+    /// Returns the id, the machine and the directory of each metadata member that runs.
+    pub(crate) fn member_directories(&self) -> Vec<(NodeId, &Machine, String)> {
+        let mut found = Vec::new();
+        for machine in self.metadata_machines.iter().chain([&self.first_gateway]) {
+            for (directory, member) in machine.members() {
+                found.extend(member.identity().map(|own| (own.node, machine, directory.display().to_string())));
+            }
+        }
+        found
+    }
+
+    /// Returns the zone in which a machine stands. Only metadata nodes can have one.
+    pub(crate) fn zone_of(&self, machine: &Machine) -> &'static str {
+        let index = self.metadata_machines.iter().position(|other| other.name == machine.name);
+        index.and_then(|index| self.installation.shape.metadata_zones.get(index)).copied().unwrap_or_default()
     }
 
     /// Returns the rows of each metadata member that runs.

@@ -12,7 +12,7 @@ use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
 use std::time::Duration;
 
-use cairn_admin_listener::AdminOperation;
+use cairn_admin_listener::{AdminOperation, MayFail, ShowStatus};
 use cairn_metadata::Health;
 use cairn_runtime::sim::{Random, log};
 use cairn_runtime::{Clock, Context};
@@ -94,6 +94,12 @@ impl<'a> Operator<'a> {
     pub(crate) async fn wait_until_healed(&self) {
         let has_voters = |health: &Health| !self.shape.is_server() || health.fewest_voters == Some(3);
         self.wait_for("says that all is healed", |health| says_healed(health) && has_voters(health)).await;
+    }
+
+    /// Waits until the status knows how many disks, nodes and zones may fail, and returns these numbers.
+    pub(crate) async fn read_may_fail(&self) -> MayFail {
+        let read = async || self.cluster.admin(&ShowStatus).await?.may_fail.ok_or_else(|| "unknown".to_owned());
+        self.repeat("until status says what may fail", read).await
     }
 
     /// Waits for a summary that is made from now on, and for which `is_so` holds.

@@ -3,6 +3,7 @@
 
 mod claims;
 mod drives;
+mod failures;
 mod picture;
 mod voters;
 
@@ -10,6 +11,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cairn_admin_listener::MayFail;
 use cairn_metadata::Health;
 use cairn_runtime::select::select;
 use cairn_runtime::{Clock, Context};
@@ -17,6 +19,7 @@ use cairn_types::{DiskId, UnixMillis};
 
 use self::claims::Truth;
 pub(crate) use self::claims::{says_drained, says_healed};
+use self::failures::{Site, Sites};
 use self::picture::Camera;
 use self::voters::Voters;
 use crate::checks::{assert_kept, bucket_id};
@@ -113,6 +116,29 @@ impl<'a> Oracle<'a> {
     pub(crate) async fn check_at_rest(&self) {
         let summary = Health { made: self.look().await, ..self.summary() };
         assert_kept("status", self.truth.borrow().counts_hold(&summary, Duration::ZERO));
+    }
+
+    /// Checks how many disks, nodes and zones may fail. The cluster must be idle.
+    pub(crate) async fn check_may_fail(&self, claim: &MayFail) {
+        let picture = self.camera.lock().await.take(self.cluster, &self.ledger.lengths()).await;
+        let site = |machine: &Machine, directory: &str| -> Site {
+            let name = machine.host.name();
+            [format!("{name}:{directory}"), name.to_owned(), format!("zone {}", self.cluster.zone_of(machine))]
+        };
+        let mut disks = BTreeMap::new();
+        for machine in self.cluster.machines() {
+            let served = machine.bays().into_iter().filter(|bay| bay.is_served);
+            disks.extend(served.filter_map(|bay| Some((bay.drive.disk?, site(&machine, &bay.directory)))));
+        }
+        let members = self.cluster.member_directories().into_iter();
+        let sites = Sites {
+            picture: &picture,
+            statuses: &self.cluster.metadata_statuses(),
+            members: members.map(|(node, machine, directory)| (node, site(machine, &directory))).collect(),
+            disks,
+            gateways: self.cluster.gateways.iter().map(|host| host.name().to_owned()).collect(),
+        };
+        assert_kept("L5", sites.check(claim));
     }
 
     async fn watch_summaries(&self) {

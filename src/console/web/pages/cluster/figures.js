@@ -15,9 +15,12 @@ import { sleep } from "../../lib/tasks.js";
  * @typedef {{name: string, state: string, overdue: boolean, progress: Record<string, number>,
  *   last_success: string | null, failing: boolean, last_error: string | null, failed_buckets: Record<string, string>,
  *   requested: number, served: number}} Job
+ * @typedef {{count: number, weakest: string, remedy: string}} Margin
+ * @typedef {{without_loss: Margin, without_pause: Margin}} Tolerance
+ * @typedef {{disks: Tolerance, nodes: Tolerance, zones: Tolerance}} MayFail
  * @typedef {{class: string, geometry: string, across: string, disks: number[], takes_writes: boolean}} Pool
  * @typedef {{cluster: string | null, nodes: NodeLine[], disks: DiskLine[], shards: Shard[], pools: Pool[], jobs: Job[],
- *   degraded_blobs: number | null, disks_may_fail: number | null, problems: {kind: string, text: string}[],
+ *   degraded_blobs: number | null, may_fail: MayFail | null, problems: {kind: string, text: string}[],
  *   notices: {kind: string, text: string}[],
  *   upgrade: {release: string, can_roll_back: boolean} | null}} Status
  * @typedef {{disk: number, node: number, node_name: string, directory: string, state: string, label: string,
@@ -133,17 +136,4 @@ export function isAway(disk) {
 export function devices({ nodes, disks }) {
   const hosts = new Map(nodes.map(({ node, address }) => [node, address.replace(/:\d+$/, "")]));
   return [...Map.groupBy(disks, ({ disk, node, device }) => (device ? `${hosts.get(node)} ${device}` : disk)).values()];
-}
-
-/**
- * Returns how many more members may fail before the weakest shard loses its majority. Negative if one has none.
- * @param {Status} status
- */
-export function membersMayFail({ shards }) {
-  const spare = shards.map(({ leader, members }) => {
-    const voters = members.filter((member) => !member.is_learner);
-    const working = voters.filter((member) => !member.failure && !member.is_catching_up);
-    return leader === null ? -1 : working.length - Math.floor(voters.length / 2) - 1;
-  });
-  return spare.length > 0 ? Math.min(...spare) : -1;
 }

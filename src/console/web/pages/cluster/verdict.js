@@ -1,7 +1,7 @@
 // Decides the one sentence about the cluster. It says "safe" only if every figure is known and agrees.
 
 import { count } from "../../lib/format.js";
-import { devices, endangeredBlobs, healerDoubts, isAway, membersMayFail } from "./figures.js";
+import { devices, endangeredBlobs, healerDoubts, isAway } from "./figures.js";
 import { RUNBOOKS } from "./runbooks.js";
 
 /** @typedef {import("./figures.js").Figures} Figures */
@@ -21,21 +21,20 @@ export function verdictOf({ status, heal }) {
   if (first) return { ...verdictFor(first.runbook), title: first.title };
   // The healer's summary can be some seconds newer than the status.
   if (endangeredBlobs(heal)) return verdictFor(RUNBOOKS.below_full_redundancy);
-  const spare = status.disks_may_fail;
-  if (spare === null || healerDoubts()) return UNKNOWN_VERDICT;
+  if (status.may_fail === null || healerDoubts()) return UNKNOWN_VERDICT;
+  const spare = status.may_fail.disks.without_loss.count;
+  const unnoticed = status.may_fail.disks.without_pause.count;
   const closed = status.pools.find((pool) => !pool.takes_writes);
   if (closed) return { tone: "bad", title: `The pool ${closed.class} takes no writes`, short: "Writes refused" };
   if (spare === 0) return intactBut("a disk failure can lose data", "No redundancy");
-  if (membersMayFail(status) < 1) return intactBut("one failed metadata member stops requests", "Fragile metadata");
+  if (unnoticed === 0) return intactBut("one failed disk can stop requests", "A failure stops requests");
   const shared = sharedDevices(status);
   if (shared.length > 0)
     return intactBut(`${shared.flat().length} disks share ${count(shared.length, "device")}`, "Disks share a device");
-  const [holders, spareHolders] = [membersOnDisks(status), membersMayFail(status)];
-  const bound =
-    holders && spareHolders < spare ? `, but only ${spareHolders} of the ${holders} that hold metadata` : "";
+  const bound = unnoticed < spare ? `, and ${unnoticed} without a pause` : "";
   return {
     tone: "good",
-    title: `All data is safe; ${bound ? "" : "any "}${count(spare, "disk")} may fail${bound}`,
+    title: `All data is safe; any ${count(spare, "disk")} may fail${bound}`,
     short: "Data is safe",
   };
 }
@@ -55,7 +54,7 @@ export function problemsOf(status) {
 }
 
 /**
- * Says which further failures the objects and the metadata survive.
+ * Says which further failures the cluster survives.
  * @param {Figures} figures
  */
 export function tolerances(figures) {
@@ -63,7 +62,7 @@ export function tolerances(figures) {
   const closed =
     figures.status.pools.some((pool) => !pool.takes_writes) &&
     "Too few disks of a pool take writes. Add disks, or bring them back.";
-  return [closed, ofObjects(figures), shared, ofMetadata(figures.status)].filter(Boolean);
+  return [closed, ofObjects(figures), ...margins(figures.status), shared].filter(Boolean);
 }
 
 /** @param {Figures} figures */
@@ -71,26 +70,22 @@ function ofObjects({ status, heal }) {
   if (heal?.unreadable) return "Objects are stored as blobs. Bring the missing disks back before you replace any.";
   if (heal?.can_lose?.[0]) return "One more failed disk can make objects unreadable.";
   if (endangeredBlobs(heal)) return "At the last count, all objects were readable.";
-  if (status.disks_may_fail === null || healerDoubts()) return "The number of disks that may fail is unknown.";
-  if (status.disks_may_fail === 0) return "Objects may not survive the loss of a disk.";
-  return `Objects survive the loss of ${count(status.disks_may_fail, status.disks.some(isAway) ? "more disk" : "disk")}.`;
+  return (status.may_fail === null || healerDoubts()) && "The number of disks that may fail is unknown.";
 }
 
 /** @param {Figures["status"]} status */
-function ofMetadata(status) {
-  const spare = membersMayFail(status);
-  if (spare < 0) return "A shard of the metadata lacks a working majority.";
-  if (spare === 0) return "The metadata stops if one of its working members fails.";
-  const lost = count(spare, membersOnDisks(status) ? "metadata disk" : "metadata member");
-  return `Requests fail if more than ${lost} ${spare === 1 ? "goes" : "go"} down.`;
-}
-
-/**
- * Counts the metadata members inside `cairn server`, which live on its data disks. Only they have no address.
- * @param {Figures["status"]} status
- */
-function membersOnDisks({ nodes }) {
-  return nodes.filter(({ role, address }) => role === "metadata" && !address).length;
+function margins({ may_fail, disks }) {
+  if (may_fail === null || healerDoubts()) return [];
+  const more = disks.some(isAway) ? "more " : "";
+  /** @param {keyof import("./figures.js").Tolerance} without */
+  const numbers = (without) =>
+    `${count(may_fail.disks[without].count, `${more}disk`)}, ${count(may_fail.nodes[without].count, `${more}node`)} or ${count(may_fail.zones[without].count, `${more}zone`)}`;
+  const { weakest, remedy } = may_fail.disks.without_loss;
+  return [
+    `Objects survive the loss of ${numbers("without_loss")}.`,
+    `Requests go on after the loss of ${numbers("without_pause")}.`,
+    `Weakest part: ${weakest}. To survive more, ${remedy}.`,
+  ];
 }
 
 /** @param {Figures["status"]} status */
