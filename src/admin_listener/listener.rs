@@ -56,10 +56,20 @@ impl AdminListener {
         reason: &'static str,
         step: impl Future<Output = Result<T>>,
     ) -> Result<T> {
+        Self::refuse_with_reasons_during(context, port, move || reason.to_owned(), step).await
+    }
+
+    /// Like [`AdminListener::refuse_during`], for a reason that changes while `step` runs.
+    pub async fn refuse_with_reasons_during<T>(
+        context: &Context,
+        port: &Arc<AdminPort>,
+        reason: impl Fn() -> String + Clone + Send + Sync + 'static,
+        step: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
         let refuse = move |request: Request<Bytes>| {
             let status =
                 if request.uri().path() == "/health/live" { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-            ready(text(status, reason))
+            ready(text(status, reason()))
         };
         let Either::Left(result) = select(step, port.serve(&context.tasks, refuse)).await;
         result

@@ -20,12 +20,13 @@ const FREE_PERCENT_MIN: u64 = 15;
 
 /// Lists the problems and notices of a page, the most basic ones first.
 pub(crate) fn problems(page: &StatusPage) -> Vec<Problem> {
-    let nodes = page.nodes.iter().filter_map(of_node);
+    let nodes = page.nodes.iter().filter_map(|line| of_emptied_node(line).or_else(|| of_node(line)));
     let disks = page.disks.iter().filter_map(of_disk);
     let shards = page.shards.iter().filter_map(of_shard).chain(page.diverged_shards.iter().copied().map(of_divergence));
     nodes
         .chain(disks)
         .chain(shards)
+        .chain(page.lost_majority.clone().map(|advice| problem(ProblemKind::ShardWithoutLeader, advice)))
         .chain(of_members(page))
         .chain(of_catching_up(page))
         .chain(of_two_members(page))
@@ -55,6 +56,20 @@ fn of_node(line: &NodeLine) -> Option<Problem> {
         false => format!("node {node} ({name}) does not answer: start it, or check its network and its certificate"),
     };
     (!line.up).then(|| problem(ProblemKind::NodeDown, text()))
+}
+
+/// Reports a metadata node at whose address another one answers, because its directory was emptied.
+fn of_emptied_node(line: &NodeLine) -> Option<Problem> {
+    let NodeLine { node, name, address, .. } = line;
+    let remove = format!("`cairn admin metadata remove {node}` and `cairn admin node remove {node}`");
+    let text = match line.answers_as? {
+        0 => format!(
+            "node {node} ({name}) runs with an empty directory: mount its disk and restart it. If its data is lost for \
+             good, run `cairn admin metadata add {address}`, then {remove}"
+        ),
+        new => format!("node {node} ({name}) has been replaced by node {new}: run {remove}"),
+    };
+    Some(problem(ProblemKind::NodeDown, text))
 }
 
 fn of_disk(line: &DiskLine) -> Option<Problem> {
@@ -225,7 +240,7 @@ fn of_restore(page: &StatusPage) -> Option<Problem> {
 /// Reports values that are missing from the page, because a missing value could hide a problem.
 fn unknowns(page: &StatusPage) -> Vec<Problem> {
     let mut unknown = Vec::new();
-    if page.cluster.is_none() || page.shards.is_empty() {
+    if (page.cluster.is_none() || page.shards.is_empty()) && page.lost_majority.is_none() {
         unknown.push(
             "the metadata does not answer: more than half of its members must run. Start their nodes or mount their \
              disks. If they are lost for good, see `cairn admin metadata recover --help`",

@@ -79,6 +79,9 @@ pub struct StatusPage {
     pub jobs: Vec<JobLine>,
     /// While a restore is unfinished: the time at which its backup was taken.
     pub unfinished_restore: Option<String>,
+    /// If too many metadata members are gone: the advice, with the command that continues without them.
+    #[serde(default)]
+    pub lost_majority: Option<String>,
     /// Shards whose members have written different rows for the same commands.
     #[serde(default)]
     pub diverged_shards: Vec<u32>,
@@ -153,6 +156,9 @@ pub struct NodeLine {
     /// The node's setting `zone`; empty if it has none.
     #[serde(default)]
     pub zone: String,
+    /// Set if another metadata node answers at this node's address: its id, or 0 if its directory is empty.
+    #[serde(default)]
+    pub answers_as: Option<u64>,
     pub up: bool,
 }
 
@@ -255,6 +261,9 @@ pub struct MemberLine {
     /// Whether the member only receives the log, and does not count for a majority.
     #[serde(default)]
     pub is_learner: bool,
+    /// Whether this is the learner of a sole voter, and has every acknowledged write.
+    #[serde(default)]
+    pub is_in_step: bool,
     /// Whether the syncs of the member's log have recently taken seconds.
     #[serde(default)]
     pub is_slow: bool,

@@ -6,7 +6,7 @@
 //! through a [`MetadataClient`]. Writers of objects use a [`WriterSession`], which numbers their commands and blobs.
 //!
 //! # Invariants
-//! The numbers refer to `docs/internals/invariants.md`. R1–R8: the rules of Raft. E1: a command takes effect at most
+//! The numbers refer to `docs/internals/invariants.md`. R1–R9: the rules of Raft. E1: a command takes effect at most
 //! once, even if messages are lost. E4: each key is served by exactly one shard. E5: an acknowledged change of a
 //! bucket's configuration applies to every later request. E7: members that have applied the same log index have the
 //! same state.
@@ -26,6 +26,7 @@ mod buckets;
 mod client;
 mod cluster;
 mod error;
+mod learners;
 pub mod limits;
 mod log;
 mod network;
@@ -51,7 +52,7 @@ pub use node::{
     FirstMember, HostedShard, IdentityRecord, MemberFiles, MetadataNode, NodeIdentity, NodeParts, NodeSettings,
     OpenNodeError, RecoverError, Recovered, RecoveredShard, RecoveredShards, Restore, RestoreError, RestoredMember,
     StartError, StoppedLog, StoppedMember, begin_alone, examine_member, give_up_members, read_identity, recover,
-    recover_shards,
+    recover_shards, root_voters,
 };
 pub use raft::{
     AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, SenderStart,
@@ -66,9 +67,9 @@ pub use service::{
     ExportAnswer, ExportCall, ExportStep, FillReport, Health, HelloAnswer, HelloCall, HostCall, JoinClusterAnswer,
     JoinClusterCall, MemberChange, MemberStatus, MetadataHandler, MetadataService, NodeHealth, NodeStatus, Notice,
     PlaceName, RebuildProgress, Redundancy, RemoteMetadata, RenewAnswer, RenewCall, ReportAnswer, ReportCall,
-    RoomNeeded, RowRecord, SERVICE_NAME, ServiceError, ShardStatus, SilentShards, SnapshotAnswer, SnapshotCall,
-    SnapshotMetaRecord, StuckBlob, SubmitCall, TooManyMissing, TransferCall, VoterChange, VoterNeeded, Wait,
-    WaitReason, identity_of, known_peers,
+    RoomNeeded, RowRecord, SERVICE_NAME, ServiceError, ShardCopy, ShardStatus, SilentShards, SnapshotAnswer,
+    SnapshotCall, SnapshotMetaRecord, StuckBlob, SubmitCall, TooManyMissing, TransferCall, VoterChange, VoterNeeded,
+    Wait, WaitReason, identity_of, known_peers,
 };
 pub use session::{BlobTicket, OpenRead, SessionOwner, WriterSession};
 

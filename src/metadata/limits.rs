@@ -261,6 +261,23 @@ pub const HELLO_PAUSE: Duration = Duration::from_millis(200);
 /// Pause between attempts to announce a start to the remaining peers, once a majority knows of it.
 pub const LATE_HELLO_PAUSE: Duration = Duration::from_secs(10);
 
+/// Longest wait of a sole voter for its learner, after the voter has stored an entry itself. It outlasts the syncs of a
+/// busy disk, and is below [`ATTEMPT_TIMEOUT`], so that the caller gets its answer.
+pub(crate) const LEARNER_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// A learner that was left behind is not awaited for this long. So a learner that stays slow delays writes only now and
+/// then.
+pub(crate) const LEARNER_REST: Duration = Duration::from_secs(5);
+
+/// A learner that is behind is awaited again once it lags by at most this time: half of [`LEARNER_WAIT_MAX`].
+pub(crate) const LEARNER_LAP_MAX: Duration = Duration::from_secs(1);
+
+/// A learner that has answered no heartbeat for this long is not reported as in step, even if nothing was written.
+pub(crate) const LEARNER_SILENCE_MAX: Duration = Duration::from_secs(5);
+
+/// Shortest pause between two writes in which a learner records how far its voter is ahead.
+pub(crate) const LAG_NOTE_PAUSE: Duration = Duration::from_secs(1);
+
 /// Pause between two renewals of a node whose log grows. Each renewal adds one small record to the log of each node.
 pub(crate) const RENEWAL_PAUSE: Duration = Duration::from_millis(500);
 

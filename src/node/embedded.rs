@@ -38,7 +38,7 @@ use super::process::{Process, Stop};
 use super::registered_node::register_node;
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::upgrade::{self, Participant};
-use super::{marker, member_changes, weak_secrets};
+use super::{marker, member_changes, root_pair_copies, weak_secrets};
 use crate::founding::{self, Founding};
 use crate::{format0, register, root_key};
 
@@ -58,6 +58,10 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
         marker::check_may_create(&config)?;
     }
 
+    if let Some(ClusterKeySource::File(file)) = config.s3.data_path.cluster_key_source()? {
+        process.metadata.name_key_file(&file);
+    }
+
     let (members, cluster, key_source) = if is_first {
         first_start(&process, &config, &mut listeners, root?).await?
     } else {
@@ -67,9 +71,9 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
         AdminListener::refuse_during(&context, &listeners.admin, "the server converts its metadata\n", convert).await?;
         let opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
         let open = Box::pin(Members::open(opener, &data, &process.metadata));
-        let reason = "the server waits for a majority of its metadata members: its log names the missing \
-                      directories. If all members are lost for good, use a backup: `cairn admin metadata restore`\n";
-        let (members, cluster) = AdminListener::refuse_during(&context, &listeners.admin, reason, open).await?;
+        let reason = waiting_reason(&process.metadata);
+        let (members, cluster) =
+            AdminListener::refuse_with_reasons_during(&context, &listeners.admin, reason, open).await?;
         check_cluster_key(&cluster, &key)?;
         if data.iter().any(|one| one.cluster().is_none()) {
             // Examine the directories again. During the wait for the metadata, a disk may have been mounted, or a slow
@@ -82,6 +86,15 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
         (members, cluster, key_source)
     };
     serve(process, config, OpenedCluster { listeners, data, members, cluster, key_source }).await
+}
+
+/// Returns the answer of the admin port while the server waits for its metadata.
+fn waiting_reason(members: &RunningMembers) -> impl Fn() -> String + Clone + Send + Sync + use<> {
+    let members = members.clone();
+    move || {
+        let advice = members.lost_majority().unwrap_or_else(|| "If this lasts, see its log".to_owned());
+        format!("the server waits for a majority of its metadata members. {advice}\n")
+    }
 }
 
 /// Converts the metadata if it has format 0.
@@ -134,6 +147,9 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let disks = AdminListener::refuse_during(&context, &listeners.admin, "the server opens its disks\n", open).await?;
     // A first start that crashes before it has made a disk must be repeatable, so the marker comes after the disks.
     marker::write(&config, cluster.cluster).await;
+    if config.s3.data_path.cluster_key_source()?.is_none() {
+        root_pair_copies::spread(&context, &config.data, &readable).await;
+    }
     let running = process.metadata.clone();
     process.readiness.wait_for(move || running.obstacle());
     grow_map(&members.client, deadline(&context)).await?;

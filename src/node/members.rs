@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -30,6 +30,7 @@ use parking_lot::Mutex;
 
 use super::directory_use::{ExaminedDirectory, absolute};
 use super::examine::{in_directory, is_being_read, join_until, make_space_on_all};
+use super::lost_majority::{ServerPlaces, SteadyMessage, server_advice};
 use super::open_member::{MemberOpener, OpenMember, identity_in, set_aside};
 use crate::founding::FounderNode;
 use crate::{format0, register};
@@ -43,13 +44,22 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// Longest wait for a new member to open and join. The member copies the rows afterwards.
 const ADD_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// If a starting server makes no progress for this time, it logs that it lacks a majority.
+/// If a server makes no progress for this time, it logs that it lacks a majority.
 const MAJORITY_NOTICE_AFTER: Duration = Duration::from_secs(5);
+
+/// Replaces `MAJORITY_NOTICE_AFTER` at the start, once every directory has answered. One more check confirms the result.
+const QUICK_NOTICE_AFTER: Duration = Duration::from_millis(500);
 
 /// The metadata members that run in this process; clones share them. The members must be stopped before the process
 /// ends, even if the start of the process failed. Otherwise their tasks log errors when their files are closed.
 #[derive(Clone, Default)]
-pub struct RunningMembers(Arc<Mutex<BTreeMap<PathBuf, OpenMember>>>);
+pub struct RunningMembers {
+    open: Arc<Mutex<BTreeMap<PathBuf, OpenMember>>>,
+    /// The message for the operator while too many members are gone.
+    lost_majority: Arc<Mutex<SteadyMessage>>,
+    /// The setting `cluster-key-file`, which a restore needs too.
+    key_file: Arc<OnceLock<PathBuf>>,
+}
 
 impl RunningMembers {
     /// Returns the `HealthBoard` of the member that leads the root shard, if that member runs in this process. The
@@ -60,17 +70,17 @@ impl RunningMembers {
 
     /// Returns each member with its data directory.
     pub fn by_directory(&self) -> Vec<(PathBuf, MetadataNode)> {
-        self.0.lock().iter().map(|(path, member)| (path.clone(), member.node.clone())).collect()
+        self.open.lock().iter().map(|(path, member)| (path.clone(), member.node.clone())).collect()
     }
 
     pub(super) fn all(&self) -> Vec<MetadataNode> {
-        self.0.lock().values().map(|member| member.node.clone()).collect()
+        self.open.lock().values().map(|member| member.node.clone()).collect()
     }
 
     /// Returns why the server is not ready: some shard lacks a majority of working members. Slow and full members
     /// count as working, because they still serve some requests.
     pub(super) fn obstacle(&self) -> Option<String> {
-        let members: Vec<OpenMember> = self.0.lock().values().cloned().collect();
+        let members: Vec<OpenMember> = self.open.lock().values().cloned().collect();
         let status = |member: &OpenMember| {
             let mut status = member.node.status();
             if kv::lasting_failure(member.engine()).is_some() {
@@ -79,17 +89,28 @@ impl RunningMembers {
             status
         };
         let ShardId(shard) = shard_without_majority(&members.iter().map(status).collect::<Vec<_>>())?;
-        Some(format!("shard {shard} lacks a majority of working members: see the log and `cairn admin status`"))
+        let advice = self.lost_majority().unwrap_or_else(|| "see the log and `cairn admin status`".to_owned());
+        Some(format!("shard {shard} lacks a majority of working members: {advice}"))
+    }
+
+    /// Returns which directories are missing and which command continues without them, if too many members are gone.
+    pub(crate) fn lost_majority(&self) -> Option<String> {
+        self.lost_majority.lock().shown()
+    }
+
+    /// Names the configured file of the cluster key, for the command that [`RunningMembers::lost_majority`] prints.
+    pub(super) fn name_key_file(&self, file: &Path) {
+        self.key_file.get_or_init(|| absolute(file).into());
     }
 
     fn get(&self, path: &Path) -> Option<OpenMember> {
-        self.0.lock().get(path).cloned()
+        self.open.lock().get(path).cloned()
     }
 
     /// Stops all members concurrently. If they stopped one by one, the last members would keep trying to reach a
     /// majority.
     pub async fn stop(&self) {
-        let members = std::mem::take(&mut *self.0.lock());
+        let members = std::mem::take(&mut *self.open.lock());
         join_all(members.values().map(|member| member.node.stop())).await;
     }
 }
@@ -213,29 +234,46 @@ impl Members {
 
     async fn wait_for_majority(self: &Arc<Self>, paths: &[PathBuf]) -> ClusterRow {
         let context = &self.opener.context;
-        let (mut known, mut notice_at) = (None, None);
         loop {
-            self.check(paths).await;
+            self.check_directories(paths).await;
             let until = context.clock.now() + CHECK_INTERVAL;
             // Wait briefly for all members to start. Otherwise the first status page could show a slower one as failed.
             join_all(self.running.all().iter().map(|member| member.started(until))).await;
+            let have_all_answered = self.busy.lock().is_empty();
+            self.note_majority(paths, if have_all_answered { QUICK_NOTICE_AFTER } else { MAJORITY_NOTICE_AFTER });
             if let Ok(row) = register::cluster(context, &self.client, context.clock.now() + CHECK_INTERVAL).await {
+                self.note_majority(paths, MAJORITY_NOTICE_AFTER);
                 return row;
             }
-            let troubles: String = paths.iter().filter_map(|path| self.trouble(path)).collect();
-            let has_majority = self.running.all().iter().any(|one| is_working(one) && !one.status().shards.is_empty());
-            // Log the problems once, after they have stayed the same for `MAJORITY_NOTICE_AFTER`.
-            if has_majority || known.as_ref() != Some(&troubles) {
-                (known, notice_at) = (Some(troubles), Some(context.clock.now() + MAJORITY_NOTICE_AFTER));
-            } else if notice_at.take_if(|at| context.clock.now() >= *at).is_some() {
-                tracing::error!(
-                    "waiting for a majority of the metadata members. {troubles}Mount the missing disks: the server \
-                     then starts by itself. Only if the members are lost for good, stop the server and run `cairn \
-                     admin metadata recover --data …`. If no member is left, use a backup: `cairn admin metadata \
-                     restore`"
-                );
-            }
         }
+    }
+
+    /// Logs once that too many members are gone, after the cause has stayed the same for `patience`.
+    fn note_majority(&self, paths: &[PathBuf], patience: Duration) {
+        let message = self.advice(paths).map(|advice| {
+            let troubles: String = paths.iter().filter_map(|path| self.trouble(path)).collect();
+            format!("{troubles}Mount the missing disks: the server then goes on by itself. {advice}")
+        });
+        let now = self.opener.context.clock.now();
+        if let Some(message) = self.running.lost_majority.lock().note(message, now, patience) {
+            tracing::error!("waiting for a majority of the metadata members. {message}");
+        }
+    }
+
+    /// Returns the command that continues without the missing members; `None` if each shard has a majority.
+    fn advice(&self, paths: &[PathBuf]) -> Option<String> {
+        // A directory that fails or hangs would make the command fail or hang too.
+        let is_usable = |path: &&PathBuf| {
+            self.running.get(path).is_some()
+                || self.found.lock().get(*path).is_some_and(|found| !matches!(found, Found::Failure { .. }))
+        };
+        let with_member = |path: &PathBuf| (path.clone(), self.running.get(path).map(|member| member.node.status()));
+        let directories: BTreeMap<_, _> = paths.iter().filter(is_usable).map(with_member).collect();
+        if directories.is_empty() {
+            return Some("No data directory can be used: mend one of them first".to_owned());
+        }
+        let places = ServerPlaces { directories: &directories, key_file: self.running.key_file.get() };
+        server_advice(&places, self.opener.data_shards)
     }
 
     /// Describes the problem of a directory for the log, for example "/srv/disk1 is empty. ".
@@ -251,10 +289,16 @@ impl Members {
         Some(format!("{} {trouble}. ", path.display()))
     }
 
+    /// Checks the directories of a running server, and reports a lost majority.
+    pub(super) async fn check(self: &Arc<Self>, paths: &[PathBuf]) {
+        self.check_directories(paths).await;
+        self.note_majority(paths, MAJORITY_NOTICE_AFTER);
+    }
+
     /// Opens the members in mounted directories, and closes members that were given up or whose disk was unmounted.
     /// Slow checks finish in the background.
-    pub(super) async fn check(self: &Arc<Self>, paths: &[PathBuf]) {
-        let paths: BTreeSet<PathBuf> = self.running.0.lock().keys().chain(paths).cloned().collect();
+    async fn check_directories(self: &Arc<Self>, paths: &[PathBuf]) {
+        let paths: BTreeSet<PathBuf> = self.running.open.lock().keys().chain(paths).cloned().collect();
         self.found.lock().retain(|path, _| paths.contains(path));
         let begin = |path: &PathBuf| self.work_on(path, Arc::clone(self).check_one(path.clone()));
         // Do not wait for the check of a directory that `examine` is still reading. That directory hangs, and the
@@ -349,12 +393,12 @@ impl Members {
 
     async fn open_in(&self, path: &Path) -> Result<MetadataNode> {
         let member = self.opener.open(path).await?;
-        self.running.0.lock().insert(path.to_owned(), member.clone());
+        self.running.open.lock().insert(path.to_owned(), member.clone());
         Ok(member.node)
     }
 
     async fn close_in(&self, path: &Path) {
-        let Some(member) = self.running.0.lock().remove(path) else { return };
+        let Some(member) = self.running.open.lock().remove(path) else { return };
         if let Some(id) = member.id() {
             self.opener.directory.remove(id);
         }

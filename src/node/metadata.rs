@@ -12,19 +12,21 @@ use cairn_catalog::rows::NodeProfile;
 use cairn_config::MetadataConfig;
 use cairn_directories as directories;
 use cairn_directories::release;
-use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity};
+use cairn_metadata::{MetadataClient, MetadataHandler, MetadataNode, NodeIdentity, NodeStatus};
 use cairn_repair::{Healer, HealerSettings};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit, Tasks, boxed};
 use cairn_types::{NodeId, NodeState, Role};
 use parking_lot::Mutex;
 
+use super::directory_use::absolute;
 use super::examine::in_directory;
 use super::finder;
+use super::lost_majority::{SteadyMessage, cluster_advice};
 use super::open_member::{MemberOpener, OpenMember, set_aside};
 use super::platform::MetadataPort;
 use super::process::{Process, Stop};
-use super::status::{ClusterStatus, ShardsInNeed, metadata_obstacle};
+use super::status::{ClusterStatus, ShardsInNeed, ask_metadata, metadata_obstacle};
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
 use crate::register;
@@ -107,6 +109,14 @@ impl MetadataRole {
             in_directory(data, directories::known_peers).await?.into_iter().chain(metadata.clone()).collect();
         let member = self.opener.open(data).await?;
         let node = member.node.clone();
+        node.show_directory(absolute(data));
+        if node.identity().is_none() {
+            tracing::info!(
+                "this metadata node is empty. To use it in an existing cluster, run `cairn admin metadata add {}`. For a \
+                 new cluster, run `cairn cluster init`",
+                self.config.advertise
+            );
+        }
         finder::find(&context, self.trust.clone(), contacts, Some(node.clone()), self.opener.directory.clone());
 
         upgrade::watch(
@@ -190,10 +200,16 @@ impl MetadataRole {
     /// Regularly updates the node's row and the file `peers`. Returns only when the node must be closed.
     async fn until_end(&self, member: &OpenMember) -> End {
         let node = &member.node;
+        let mut lost_majority = SteadyMessage::default();
         loop {
             if let Some(identity) = node.identity() {
                 self.readiness.set_node(identity.node);
-                match self.check_row(node, identity).await {
+                let checked = self.check_row(node, identity).await;
+                let advice = if checked.is_ok() { None } else { self.advice(node).await };
+                if let Some(advice) = lost_majority.note(advice, self.opener.context.clock.now(), CHECK_INTERVAL) {
+                    tracing::error!("{advice}");
+                }
+                match checked {
                     Ok(NodeState::Removed) => return End::GivenUp(identity.node),
                     Ok(NodeState::Active | NodeState::Draining) => {}
                     Err(error) => tracing::debug!("cannot check whether this node was removed: {error:#}"),
@@ -204,6 +220,15 @@ impl MetadataRole {
             }
             self.opener.context.clock.sleep_about(CHECK_INTERVAL).await;
         }
+    }
+
+    /// Returns the command that continues without the missing nodes; `None` if each shard has a majority.
+    async fn advice(&self, node: &MetadataNode) -> Option<String> {
+        let mut answers = ask_metadata(&self.client, self.opener.context.clock.now() + CHECK_INTERVAL).await;
+        // Only the calls of other processes get the node's name.
+        let own = NodeStatus { name: self.trust.name(), ..node.status() };
+        answers.insert(own.node, own);
+        cluster_advice(&answers.values().collect::<Vec<_>>(), self.opener.data_shards)
     }
 
     /// Registers the node's profile, such as its zone, if it has changed, and returns the node's state. If the node is

@@ -38,6 +38,8 @@ pub(super) struct MemberOpener {
     /// Memory that all key-value engines of this process share.
     pub(super) budget: KvBudget,
     pub(super) settings: NodeSettings,
+    /// Number of shards besides the root shard.
+    pub(super) data_shards: u32,
 }
 
 #[derive(Clone)]
@@ -55,6 +57,7 @@ impl MemberOpener {
         Self {
             context: context.clone(),
             directory: Directory::new(),
+            data_shards: sizes.data_shards,
             budget: KvBudget::new(bytes(Part::MetadataCache) as usize, bytes(Part::WriteBuffers) as usize),
             settings: NodeSettings {
                 replace_after: settings.replace_after,

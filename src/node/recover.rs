@@ -13,13 +13,15 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_directories as directories;
 use cairn_directories::release::{self, WrongRelease};
-use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards};
+use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards, root_voters};
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError};
 use cairn_runtime::{Context, boxed, files};
 use cairn_types::{ClusterId, NodeId, ShardId, UnixMillis};
 use serde::Serialize;
 
 use crate::format0;
+
+const SERVER_ADVICE: &str = "start the server again: it adds new metadata members\n";
 
 /// The last lines of a recovery's output.
 const CHECK_ADVICE: &str = "Cairn deletes no data until you have run `cairn admin metadata check-restore` and \
@@ -69,13 +71,25 @@ struct ShardLine {
     /// The time of the last change that is kept. `None` if it is unknown.
     last_kept_change: Option<String>,
     lost_members: Vec<u64>,
+    /// Whether the member was the learner of a sole voter.
+    was_learner: bool,
+    /// Log entries that such a voter had reported, and that the member lacks. More may be lost, also if this is 0.
+    lacked_entries: u64,
 }
 
 impl ShardLine {
     fn new(member: NodeId, shard: &RecoveredShard) -> Self {
         let lost_members = shard.lost_members.iter().map(|lost| lost.0).collect();
         let last_kept_change = shard.last_change.map(|time| time.to_string());
-        Self { shard: shard.shard.0, member: member.0, last_kept_entry: shard.last.0, last_kept_change, lost_members }
+        Self {
+            shard: shard.shard.0,
+            member: member.0,
+            last_kept_entry: shard.last.0,
+            last_kept_change,
+            lost_members,
+            was_learner: shard.was_learner,
+            lacked_entries: shard.lacked_entries,
+        }
     }
 }
 
@@ -96,7 +110,7 @@ pub async fn recover(context: &Context, data: &[PathBuf], data_shards: u32) -> R
     let mut text = format!("metadata member {} of cluster {} continues alone\n", recovered.node, recovered.cluster);
     text.extend(recovered.faults.iter().map(|fault| format!("its log was damaged: {fault}\n")));
     text += &describe_shards(&recovered.shards, context.clock.wall());
-    let text = text + "start the server again: it adds new metadata members\n" + CHECK_ADVICE;
+    let text = text + SERVER_ADVICE + CHECK_ADVICE;
     Ok(Recovery { shards, faults, text })
 }
 
@@ -104,7 +118,13 @@ pub async fn recover(context: &Context, data: &[PathBuf], data_shards: u32) -> R
 async fn recover_each_shard(context: &Context, survivors: &[&Member]) -> Result<Recovery> {
     let files = survivors.iter().map(|member| open_files(&member.data_directory)).collect::<Result<_>>()?;
     let recovered = recover_shards(context, files).await.context("recovery is unfinished: repeat the command")?;
-    ensure!(!recovered.alone.is_empty(), "a majority of each shard is here: just start the nodes, without recovery");
+    if recovered.alone.is_empty() {
+        let voters = root_voters(context, open_files(&survivors[0].data_directory)?).await?;
+        match (survivors.len(), voters) {
+            (2, 3) => bail!("two of three members are here, a majority: just start, no recovery is needed"),
+            _ => bail!("a majority of each shard is here: just start, no recovery is needed"),
+        }
+    }
     let (mut lines, mut text) = (Vec::new(), String::new());
     for (node, shards) in &recovered.alone {
         lines.extend(shards.iter().map(|shard| ShardLine::new(*node, shard)));
@@ -113,8 +133,13 @@ async fn recover_each_shard(context: &Context, survivors: &[&Member]) -> Result<
     }
     let describe_root = |node| format!("metadata member {node} has the only copy of the root shard until the start\n");
     text.extend(recovered.root_member.map(describe_root));
-    text += "start the nodes of all these directories again, and then remove the lost nodes:\n";
-    text.extend(recovered.given_up.iter().map(|node| format!("  cairn admin metadata remove {}\n", node.0)));
+    // Only `cairn server` keeps fragments beside its metadata. It removes the lost members by itself.
+    if survivors.iter().all(|member| files::exists(&member.data_directory.join(directories::FRAGMENTS))) {
+        text += SERVER_ADVICE;
+    } else {
+        text += "start the nodes of all these directories again, and then remove the lost nodes:\n";
+        text.extend(recovered.given_up.iter().map(|node| format!("  cairn admin metadata remove {}\n", node.0)));
+    }
     Ok(Recovery { shards: lines, faults: Vec::new(), text: text + CHECK_ADVICE })
 }
 
@@ -132,7 +157,24 @@ fn describe_shards(shards: &[RecoveredShard], now: UnixMillis) -> String {
         None => "the age of the last kept change is unknown here: after the start, `cairn admin status` shows it\n"
             .to_owned(),
     };
-    shards.iter().map(describe_shard).chain([age]).collect()
+    shards.iter().map(describe_shard).chain([age]).chain(describe_learner(shards)).collect()
+}
+
+/// Says what a learner knows about its lag; `None` if the member was a voter. A learner can never be sure that nothing
+/// is lost: its voter may have gone on alone without being able to tell it, even after a clean stop of both.
+fn describe_learner(shards: &[RecoveredShard]) -> Option<String> {
+    let of_learner = || shards.iter().filter(|shard| shard.was_learner);
+    of_learner().next()?;
+    Some(match of_learner().map(|shard| shard.lacked_entries).sum::<u64>() {
+        0 => "this member was the learner. It has every change that was acknowledged while it was in step\n\
+              warning: if the voter went on alone, because this member was missing, slow or full, those changes are \
+              lost. This member has no record of that, but cannot rule it out\n"
+            .to_owned(),
+        lacked => format!(
+            "warning: this member was the learner, and was behind. The voter had gone on alone, so acknowledged changes \
+             are lost: at least {lacked} log entries\n"
+        ),
+    })
 }
 
 fn describe_shard(shard: &RecoveredShard) -> String {
@@ -234,7 +276,7 @@ fn partial_survivors(members: &[Member], data_shards: u32) -> Result<Option<Vec<
     ensure!(
         shards.len() > data_shards as usize,
         "the undamaged members here have only {} of {} shards: name the directories of all remaining metadata nodes \
-         with --data, or bring a missing node back",
+         with --data, or bring a missing node back. Otherwise use a backup: `cairn admin metadata restore`",
         shards.len(),
         data_shards + 1
     );
@@ -242,27 +284,22 @@ fn partial_survivors(members: &[Member], data_shards: u32) -> Result<Option<Vec<
 }
 
 /// Returns whether to combine the shards of the undamaged members. That is useful even if one member has all shards,
-/// because the others might have newer changes. All three conditions must hold: At least two undamaged members have
-/// shards. Together they have all shards. At most one of them has all shards by itself.
+/// because the others might have newer changes. At least two undamaged members must have shards, and together they must
+/// have all shards. Whether they are a majority depends on the voters of each shard, which `recover_shards` reads.
 fn should_combine(present: &[&Member], data_shards: u32) -> bool {
     let usable = || present.iter().filter(|member| member.quarantine.is_none() && !member.shards.is_empty());
     let shards: BTreeSet<&ShardId> = usable().flat_map(|member| &member.shards).collect();
-    let complete = usable().filter(|member| member.has_all_shards(data_shards)).count();
-    usable().count() >= 2 && complete <= 1 && shards.len() > data_shards as usize
+    usable().count() >= 2 && shards.len() > data_shards as usize
 }
 
-/// Chooses the member that continues alone. Normally this is the only usable member that has all shards. A damaged
+/// Chooses the member that continues alone. Normally this is the only undamaged member that has shards. A damaged
 /// member is chosen only if it is the sole candidate.
 fn survivor(members: &[Member], data_shards: u32) -> Result<&Member> {
     let present = not_given_up(members);
     let candidates: Vec<&Member> =
         present.iter().copied().filter(|member| member.has_all_shards(data_shards)).collect();
-    let copies = |shard| present.iter().filter(|one| one.quarantine.is_none() && one.shards.contains(shard)).count();
     let usable: Vec<&Member> = candidates.iter().copied().filter(|member| member.quarantine.is_none()).collect();
     match (usable.as_slice(), candidates.as_slice()) {
-        ([one], _) if one.shards.iter().all(|shard| copies(shard) >= 2) => {
-            bail!("two members of each shard are here, a majority: just start, no recovery is needed")
-        }
         ([one], _) | ([], [one]) => Ok(*one),
         ([], []) => {
             bail!("all metadata members in these directories were given up: mount the disk of the member that was kept")
@@ -278,8 +315,7 @@ fn survivor(members: &[Member], data_shards: u32) -> Result<&Member> {
                  --data:{list}"
             )
         }
-        ([_, _], _) => bail!("two of three members are here, a majority: just start, no recovery is needed"),
-        (_, _) => bail!("all members are here: just start, no recovery is needed"),
+        (_, _) => unreachable!("several undamaged members are combined"),
     }
 }
 
@@ -299,8 +335,12 @@ fn remaining_members(members: &[Member], member: NodeId) -> Result<Vec<&Member>>
 #[cfg(test)]
 mod tests {
     use cairn_metadata::limits::DATA_SHARDS;
+    use cairn_types::LogIndex;
 
-    use super::{ClusterId, Member, NodeId, ShardId, partial_survivors, remaining_members, survivor};
+    use super::{
+        ClusterId, Member, NodeId, RecoveredShard, ShardId, describe_learner, partial_survivors, remaining_members,
+        survivor,
+    };
 
     fn member(node: u64, quarantine: Option<&str>) -> Member {
         let data_directory = format!("/d{node}").into();
@@ -324,7 +364,6 @@ mod tests {
         assert_eq!(chosen(&[member(1, None)]), Ok(1));
         assert_eq!(chosen(&[member(1, None), damaged(), member(3, Some("its disk is damaged"))]), Ok(1));
         assert_eq!(chosen(&[damaged()]), Ok(2), "the only member goes on, even if it is damaged");
-        assert!(chosen(&[member(1, None), damaged(), member(3, None)]).unwrap_err().contains("just start"));
         assert!(chosen(&[damaged(), damaged()]).unwrap_err().contains("member 2 in /d2: its log is damaged"));
     }
 
@@ -341,6 +380,7 @@ mod tests {
             |members: &[Member]| partial_survivors(members, DATA_SHARDS).unwrap().map(|survivors| survivors.len());
         assert_eq!(combined(&[first(), member(2, None)]), Some(2), "the member with all shards may lag");
         assert_eq!(combined(&[first(), rest(member(2, None)), member(3, Some("damaged"))]), Some(2));
+        assert_eq!(combined(&[member(1, None), member(3, None)]), Some(2), "two of five voters are no majority");
         assert_eq!(combined(&[member(2, None)]), None);
         assert_eq!(combined(&[first(), member(3, Some("damaged"))]), None);
     }
@@ -351,12 +391,8 @@ mod tests {
         assert_eq!(survivor(&[copying(), member(1, None)], DATA_SHARDS).unwrap().node, NodeId(1));
         assert_eq!(survivor(&[copying(), member(1, Some("damaged"))], DATA_SHARDS).unwrap().node, NodeId(1));
         let leaving = Member { shards: (1..9).map(ShardId).collect(), ..member(3, None) };
-        assert!(
-            survivor(&[copying(), leaving, member(1, None)], DATA_SHARDS)
-                .unwrap_err()
-                .to_string()
-                .contains("just start")
-        );
+        let members = [copying(), leaving, member(1, None)];
+        assert_eq!(partial_survivors(&members, DATA_SHARDS).unwrap().unwrap().len(), 3, "their logs decide");
     }
 
     #[test]
@@ -365,6 +401,24 @@ mod tests {
         let all = [survived, member(2, None), member(3, None)];
         assert_eq!(survivor(&all, DATA_SHARDS).map(|member| member.node.0).map_err(drop), Ok(1));
         assert!(remaining_members(&all, NodeId(2)).is_err());
+    }
+
+    #[test]
+    fn a_learner_never_promises_that_nothing_is_lost() {
+        let said = |was_learner, lacked_entries| {
+            let shard = RecoveredShard {
+                shard: ShardId::ROOT,
+                last: LogIndex(9),
+                last_change: None,
+                lost_members: vec![NodeId(1)],
+                was_learner,
+                lacked_entries,
+            };
+            describe_learner(&[shard.clone(), shard])
+        };
+        assert_eq!(said(false, 0), None);
+        assert!(said(true, 0).unwrap().contains("cannot rule it out"));
+        assert!(said(true, 3).unwrap().contains("acknowledged changes are lost: at least 6 log entries"));
     }
 
     #[test]

@@ -20,7 +20,7 @@ use cairn_admin_listener::{ClusterVerdict, Detail, HealPage, JobLine, StatusPage
 use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
 use cairn_catalog::rows;
 use cairn_jobs::{Overview, Problem, ProblemKind};
-use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route};
+use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route, ServiceError};
 use cairn_placement::PlacementTable;
 use cairn_rpc::{HttpTransport, Peer, Transport};
 use cairn_runtime::{Context, Instant};
@@ -30,6 +30,8 @@ use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
 use self::lines::Responses;
 use self::may_fail::{Answers, Stored, classes_without_uploads};
 use self::processes::OwnProblems;
+use super::lost_majority::cluster_advice;
+use super::members::RunningMembers;
 use super::process::Process;
 
 pub(super) use self::links::LinkProblems;
@@ -51,6 +53,9 @@ pub(crate) struct ClusterStatus {
     client: MetadataClient,
     transport: Arc<dyn Transport>,
     local: Option<(NodeId, Arc<dyn FragmentService>)>,
+    /// Empty except in `cairn server`.
+    own_members: RunningMembers,
+    data_shards: u32,
     /// Set only in gateways and `cairn server`.
     jobs: OnceLock<Arc<Overview>>,
     own: OwnProblems,
@@ -72,6 +77,8 @@ impl ClusterStatus {
             context,
             client,
             local,
+            own_members: process.metadata.clone(),
+            data_shards: process.platform.sizes().data_shards,
             jobs: OnceLock::new(),
             keeps_key_on_disks: false,
         }
@@ -108,10 +115,18 @@ impl ClusterStatus {
             let storage = self.storage(&members, deadline).await;
             (members, storage)
         };
-        let (metadata, (members, storage), sessions) =
-            futures::join!(ask_metadata(&self.client, deadline), members, self.sessions(deadline));
+        let (answers, (members, storage), sessions) =
+            futures::join!(self.client.status(deadline), members, self.sessions(deadline));
+        let successors = successors(&answers);
+        let metadata = own_answers(answers);
         let in_session = sessions.sessions.iter().map(|session| session.row.node).collect();
-        (members, Responses { metadata, storage, in_session, sessions })
+        (members, Responses { metadata, successors, storage, in_session, sessions })
+    }
+
+    /// Returns the command that continues without the missing metadata members, if too many are gone.
+    fn lost_majority(&self, responses: &Responses) -> Option<String> {
+        let of_cluster = || cluster_advice(&responses.metadata.values().collect::<Vec<_>>(), self.data_shards);
+        self.own_members.lost_majority().or_else(of_cluster)
     }
 
     async fn registered(&self, deadline: Instant) -> Members {
@@ -215,10 +230,27 @@ fn endangered_blobs(health: &Health) -> Option<u64> {
 }
 
 /// Returns the status of each metadata node that answers.
-async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
-    let asked = client.status(deadline).await.into_iter();
-    // Check the id in each answer. If a node's directory was wiped, a different node now answers at its address.
-    asked.filter_map(|(node, status)| Some((node, status.ok().filter(|status| status.node == node)?))).collect()
+pub(super) async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
+    own_answers(client.status(deadline).await)
+}
+
+type MetadataAnswer = (NodeId, Result<NodeStatus, ServiceError>);
+
+/// Checks the id in each answer. If a node's directory was wiped, a different node now answers at its address.
+fn own_answers(answers: Vec<MetadataAnswer>) -> BTreeMap<NodeId, NodeStatus> {
+    let own = |(node, status): MetadataAnswer| Some((node, status.ok().filter(|status| status.node == node)?));
+    answers.into_iter().filter_map(own).collect()
+}
+
+/// Returns the nodes at whose addresses an empty node answers, or a node that also answers under its own id.
+fn successors(answers: &[MetadataAnswer]) -> BTreeMap<NodeId, NodeId> {
+    let answered = || answers.iter().filter_map(|(asked, status)| Some((*asked, status.as_ref().ok()?)));
+    let is_known = |other: &NodeStatus| {
+        answered().any(|(asked, own)| asked == other.node && own.node == other.node && own.name == other.name)
+    };
+    let others = answered().filter(|(asked, status)| status.node != *asked);
+    let successors = others.filter(|(_, status)| status.node == NodeId(0) || is_known(status));
+    successors.map(|(asked, status)| (asked, status.node)).collect()
 }
 
 #[async_trait]
@@ -236,6 +268,7 @@ impl StatusSource for ClusterStatus {
             self.jobs(detail, deadline),
             self.stored(deadline)
         );
+        let has_root = cluster.is_some();
         let disks = lines::disks(&members, &responses);
         // The map of an unfinished restore may be outdated, so it cannot prove that nothing is endangered.
         let is_map_trusted = cluster.as_ref().is_some_and(|row| row.unfinished_restore().is_none());
@@ -283,6 +316,8 @@ impl StatusSource for ClusterStatus {
             garbage_rows: garbage,
             jobs,
             reported,
+            // A shard that has answered has a majority, even if some of its members were too slow for this page.
+            lost_majority: self.lost_majority(&responses).filter(|_| degraded_versions.is_none() || !has_root),
             diverged_shards: lines::diverged_shards(&responses),
             upgrade: format.ok().and_then(|root| lines::upgrade(&root, &members, &responses)),
         }

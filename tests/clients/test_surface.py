@@ -71,7 +71,7 @@ def test_the_check_names_each_item_that_the_build_lacks(server):
         Item("value", "gateway", "log-format=xml"),
         Item("variable", "cairn cluster up", "CAIRN_DATA"),
         Item("variable", "in the code", "MINIO_GONE"),
-        Item("file", "cairn server", "disk2/root-credentials"),
+        Item("file", "cairn server", "disk2/gone-credentials"),
         Item("route", "POST", "/admin/v1/key/gone"),
         Item("route", "GET", "/admin/v1/key/list"),
         Item("route", "GET", "/health/gone"),

@@ -210,6 +210,7 @@ mod tests {
                 role: "storage".to_owned(),
                 address: "10.0.0.4:7000".to_owned(),
                 zone: String::new(),
+                answers_as: None,
                 up: true,
             }],
             disks: vec![disk(1, "active"), disk(2, "down")],

@@ -18,6 +18,7 @@ use openraft::{EmptyNode, EntryPayload};
 use parking_lot::Mutex;
 
 use super::copies::Copies;
+use crate::learners::Learners;
 use crate::limits::APPEND_BYTES_PER_SECOND_MIN;
 use crate::log::ShardLog;
 use crate::raft::{
@@ -31,6 +32,7 @@ use crate::state::ShardSnapshot;
 pub(crate) struct NetworkParts {
     pub(crate) log: Arc<ShardLog>,
     pub(crate) copies: Arc<Copies>,
+    pub(crate) learners: Arc<Learners>,
     pub(crate) low_space: Arc<LowSpaceMembers>,
     pub(crate) directory: Directory,
     pub(crate) clock: Clock,
@@ -97,11 +99,12 @@ impl Peer {
         answer.unwrap_or(Err(ServiceError::Unknown))
     }
 
-    /// Records in `copies` that the member has all entries up to `stored`.
+    /// Records that the member has all entries up to `stored`.
     fn note_stored(&self, stored: Option<LogId>) {
         let index = |id: Option<LogId>| id.map_or(0, |id| id.index());
         let last = index(self.parts.log.last());
         self.parts.copies.entries_sent(self.target, index(stored), last, self.parts.clock.now());
+        self.parts.learners.note_stored(self.target, index(stored));
     }
 
     fn append_call(&self, request: &AppendEntriesRequest<RaftTypes>) -> AppendCall {
@@ -115,6 +118,7 @@ impl Peer {
             entries: request.entries.iter().map(EntryRecord::of).collect(),
             recipient: self.target,
             start: self.parts.start.clone(),
+            applied: self.parts.learners.applied_for(self.target),
             ..AppendCall::default()
         }
     }
@@ -209,6 +213,8 @@ impl RaftNetworkV2<RaftTypes> for Peer {
                 self.note_stored(sent);
             } else if let Some(Ok(stored)) = answer.stored_to.map(LogIdRecord::to_log_id) {
                 self.note_stored(Some(stored));
+            } else if answer.conflict {
+                self.parts.learners.note_conflict(self.target);
             }
         }
         answer.and_then(append_response).map_err(|error| rpc_error(&error))

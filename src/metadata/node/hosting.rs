@@ -101,7 +101,7 @@ impl Node {
         Ok(identity)
     }
 
-    async fn set_identity(&self, identity: &IdentityRecord) -> io::Result<()> {
+    pub(super) async fn set_identity(&self, identity: &IdentityRecord) -> io::Result<()> {
         write_identity(&self.disk, identity).await?;
         *self.identity.lock() = Some(identity.clone());
         Ok(())

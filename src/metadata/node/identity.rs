@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cairn_runtime::boxed;
 use cairn_runtime::disk::{Disk, read_file, replace_file};
 use cairn_types::record::{Record, record};
-use cairn_types::{ClusterId, Digest128, Generation, NodeId, ShardId};
+use cairn_types::{ClusterId, Digest128, Generation, LogIndex, NodeId, ShardId};
 
 use crate::raft::{LogId, LogIdRecord};
 
@@ -42,6 +42,15 @@ record! {
 }
 
 record! {
+    /// Says that the sole voter of a shard has applied an entry while this node, its learner, lacked that entry.
+    #[derive(Eq)]
+    pub struct LagNote {
+        1 => pub shard: ShardId,
+        2 => pub applied: LogIndex,
+    }
+}
+
+record! {
     /// Content of the identity file of a metadata node (docs/internals/formats/raft.md).
     #[derive(Eq)]
     pub struct IdentityRecord {
@@ -61,6 +70,8 @@ record! {
         8 => pub given_up: Vec<NodeId>,
         /// After a restore from a backup: all metadata nodes with lower ids are given up.
         9 => pub given_up_below: NodeId,
+        /// At most one note for each shard. A note is void once the shard's log has reached its entry.
+        10 => pub lags: Vec<LagNote>,
     }
 }
 

@@ -24,6 +24,7 @@ mod heartbeats;
 mod hosting;
 mod identity;
 mod join;
+mod lag_notes;
 mod members;
 mod offline;
 mod open;
@@ -51,7 +52,7 @@ use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Context, Instant, boxed, watch};
-use cairn_types::{FormatNumber, NodeId, ShardId};
+use cairn_types::{FormatNumber, LogIndex, NodeId, ShardId};
 use parking_lot::{Mutex, RwLock};
 
 use self::flush::LogSpace;
@@ -60,7 +61,7 @@ pub use self::identity::{HostedShard, IdentityRecord, NodeIdentity, give_up_memb
 pub use self::offline::{FirstMember, StoppedLog, begin_alone};
 pub use self::open::{OpenNodeError, StoppedMember, examine_member};
 pub use self::recover::{RecoverError, Recovered, RecoveredShard, recover};
-pub use self::recover_shards::{MemberFiles, RecoveredShards, recover_shards};
+pub use self::recover_shards::{MemberFiles, RecoveredShards, recover_shards, root_voters};
 pub use self::restore::{Restore, RestoreError, RestoredMember};
 pub use self::settings::NodeSettings;
 pub(crate) use self::shard::Shard;
@@ -119,6 +120,12 @@ pub(crate) struct Node {
     space: LogSpace,
     /// Shards whose member on this node has stopped, with the reason.
     failed: Mutex<BTreeMap<ShardId, String>>,
+    /// The voters of each shard, as this node knew them when it started.
+    voters_at_start: Mutex<BTreeMap<ShardId, start::Majorities>>,
+    /// For each shard in which this node has lagged as a learner: the last entry that the sole voter had applied.
+    lags: watch::Sender<BTreeMap<ShardId, LogIndex>>,
+    /// The data directory, for messages to the operator.
+    path: OnceLock<String>,
 }
 
 impl MetadataNode {
@@ -187,6 +194,11 @@ impl MetadataNode {
     /// in its status, so that an upgrade can wait until the number is written.
     pub fn set_directory_format(&self, format: FormatNumber) {
         *self.0.directory_format.lock() = format;
+    }
+
+    /// Names the node's data directory in its status, so that other processes can print a command for it.
+    pub fn show_directory(&self, path: String) {
+        self.0.path.get_or_init(|| path);
     }
 
     /// Durably notes members that were given up for good. If the directory of such a member turns up again, this node

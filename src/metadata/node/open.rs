@@ -1,6 +1,7 @@
 //! Opens a metadata directory, and decides whether it can be trusted. If not, its node is *quarantined*: it neither
 //! votes nor answers.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
@@ -165,5 +166,8 @@ fn build(
         changing: tokio::sync::Mutex::default(),
         space: LogSpace::new(log_reserve_bytes),
         failed: Mutex::default(),
+        voters_at_start: Mutex::default(),
+        lags: watch::Sender::new(BTreeMap::new()),
+        path: OnceLock::new(),
     }
 }

@@ -72,6 +72,7 @@ impl Node {
     pub(super) async fn take_append(&self, call: AppendCall, deadline: Instant) -> Result<AppendAnswer, ServiceError> {
         let caller = Caller { node: call.from, generation: call.generation, start: call.start.as_ref() };
         let shard = self.called(call.shard, caller, call.recipient)?;
+        self.note_lag(&shard, call.applied);
         if !call.entries.is_empty() && self.space.is_used_up() {
             return Err(ServiceError::Busy);
         }

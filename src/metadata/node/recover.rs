@@ -2,9 +2,12 @@
 //! survivor's directory, and only on an operator's request.
 //!
 //! # Invariants
-//! Everything in the survivor's log is kept. If the survivor lacks a command, that command is lost; the report names
-//! the last entry that is kept. The lost commands might have allocated ids. Such ids are never allocated again, and
-//! version numbers never decrease. No fragment is deleted until an operator has finished the recovery like a restore.
+//! Everything in the survivor's log is kept, also the entries that it has not seen committed: a sole voter acknowledges
+//! a command before its learner hears of the commit.
+//!
+//! If the survivor lacks a command, that command is lost; the report names the last entry that is kept. The lost
+//! commands might have allocated ids. Such ids are never allocated again, and version numbers never decrease. No
+//! fragment is deleted until an operator has finished the recovery like a restore.
 //!
 //! # Crash
 //! All entries of the log are durably applied to the rows before the old log files are deleted. The last step rewrites
@@ -27,6 +30,7 @@ use openraft::vote::leader_id_std::CommittedLeaderId;
 
 use super::identity::{IdentityRecord, read_identity, write_identity};
 use super::renumber::{RecoveryTimes, recovery_writes};
+use super::shard::newest_membership;
 use super::{NodeSettings, join};
 use crate::limits::{LAST_CHANGE_ENTRIES_MAX, RECOVERY_GAP, STOP_GRACE};
 use crate::log::{LogStore, OpenLogError, ShardLog, open_log};
@@ -93,6 +97,11 @@ pub struct RecoveredShard {
     pub last_change: Option<UnixMillis>,
     /// The other members that the shard had.
     pub lost_members: Vec<NodeId>,
+    /// Whether the survivor was the learner of a sole voter.
+    pub was_learner: bool,
+    /// The number of entries that such a voter had reported as applied, and that the survivor lacks. The voter may have
+    /// applied further entries without being able to report them, so 0 proves nothing.
+    pub lacked_entries: u64,
 }
 
 /// Makes the member in this directory the only member of each of its shards, and ends its quarantine. Its node must not
@@ -113,6 +122,9 @@ pub async fn recover(
     for hosted in &identity.shards {
         survivors.push(Survivor::examine(&opened.store, &identity, hosted.shard, &kv, release).await?);
     }
+    // Record the lost members first: a repeated recovery finds only the survivor in the membership.
+    identity.add_given_up(survivors.iter().flat_map(|survivor| survivor.report.lost_members.iter().copied()));
+    write_identity(&disk, &identity).await.map_err(RecoverError::Write)?;
     let times = RecoveryTimes { now: context.clock.wall(), last_change: last_change_of(survivors.iter()) };
     for survivor in &survivors {
         survivor.continue_alone(&opened.store, identity.node, times).await?;
@@ -123,7 +135,7 @@ pub async fn recover(
     identity.generation = known;
     identity.quarantine.clear();
     identity.founders.clear();
-    identity.add_given_up(survivors.iter().flat_map(|survivor| survivor.report.lost_members.iter().copied()));
+    identity.lags.clear();
     write_identity(&disk, &identity).await.map_err(RecoverError::Write)?;
     opened.store.close().await;
     context.tasks.shutdown(STOP_GRACE).await;
@@ -162,11 +174,15 @@ impl Survivor {
         if !identity.hosted(shard).is_some_and(|hosted| hosted.is_copied(log.last())) {
             return Err(RecoverError::Incomplete { shard });
         }
-        let membership = log.last_membership().unwrap_or_else(|| progress.membership.membership().clone());
+        let membership = newest_membership(&log, &state);
         let lost_members = membership.nodes().map(|(node, _)| *node).filter(|node| *node != identity.node).collect();
         let last = LogIndex(log.last().map(|id| id.index()).unwrap_or_default());
         let last_change = last_change(store, shard, last).await.map_err(RecoverError::Rows)?;
-        Ok(Self { log, state, membership, report: RecoveredShard { shard, last, last_change, lost_members } })
+        let was_learner = membership.voter_ids().count() == 1 && !membership.voter_ids().eq([identity.node]);
+        let lag = identity.lags.iter().find(|lag| lag.shard == shard);
+        let lacked_entries = lag.map_or(0, |lag| lag.applied.0.saturating_sub(last.0));
+        let report = RecoveredShard { shard, last, last_change, lost_members, was_learner, lacked_entries };
+        Ok(Self { log, state, membership, report })
     }
 
     /// Applies the rest of the log, and makes `node` the only member. Then skips [`RECOVERY_GAP`] log indexes, because

@@ -1,9 +1,10 @@
-//! Recovers a cluster in which no surviving node has all shards. That can happen with more than three metadata nodes.
+//! Recovers a cluster in which several members have survived, as with five voters or more than three metadata nodes.
 //! Works offline, on the directories of all survivors at once.
 //!
 //! # Invariants
 //! A data shard that still has a majority stays as it is. In each other shard, the survivor with the newest log
-//! continues alone. All survivors refuse the lost nodes from then on.
+//! continues alone, and the other copies are deleted: their members would wait for the lost voters at every start. All
+//! survivors refuse the lost nodes from then on.
 //!
 //! The root shard continues alone even if it has a majority, because it must record the recovery before any fragment is
 //! deleted, and only a sole member can change its rows offline. It loses nothing in that case: the newest log of a
@@ -72,23 +73,31 @@ pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> R
     let last_change = lone_nodes.map(|node| last_change_of(node.shards.values())).min().flatten();
     let times = RecoveryTimes { now: context.clock.wall(), last_change };
     if let Some(kept) = nodes.iter().find(|node| Some(node.id) == recovered.root_member) {
-        let root = &kept.shards[&ShardId::ROOT];
-        for other in nodes.iter().filter(|node| node.id != kept.id) {
-            other.delete_root_copy(root.log.last().map(LogIdRecord::of)).await.map_err(RecoverError::Write)?;
-        }
-        root.continue_alone(&kept.log, kept.id, times).await?;
+        kept.continue_alone(ShardId::ROOT, &nodes, times).await?;
         kept.make_durable().await?;
     }
     for node in &nodes {
         for alone in recovered.alone.get(&node.id).into_iter().flatten().filter(|alone| alone.shard != ShardId::ROOT) {
-            node.shards[&alone.shard].continue_alone(&node.log, node.id, times).await?;
+            node.continue_alone(alone.shard, &nodes, times).await?;
         }
         // Do this even if nothing changed above: an earlier recovery might have crashed halfway through this step.
         node.make_durable().await?;
+    }
+    for node in &nodes {
         node.log.close().await;
     }
     context.tasks.shutdown(STOP_GRACE).await;
     Ok(recovered)
+}
+
+/// Returns the number of voters of the root shard, as a stopped member knows them; 0 if it has no copy of that shard.
+#[boxed]
+pub async fn root_voters(context: &Context, member: MemberFiles) -> Result<usize, RecoverError> {
+    let context = Context { tasks: context.tasks.child(), ..context.clone() };
+    let node = StoppedNode::open(&context, member).await?;
+    node.log.close().await;
+    context.tasks.shutdown(STOP_GRACE).await;
+    Ok(node.shards.get(&ShardId::ROOT).map_or(0, |root| root.membership.voter_ids().count()))
 }
 
 /// Decides which survivor continues alone in each shard that has lost its majority, and which nodes are given up.
@@ -140,25 +149,34 @@ impl StoppedNode {
         Ok(Self { id: identity.node, files, log, shards })
     }
 
+    /// Makes this node the only member of `shard`, and deletes the copies of the other `nodes`.
+    async fn continue_alone(&self, shard: ShardId, nodes: &[Self], times: RecoveryTimes) -> Result<(), RecoverError> {
+        let kept = &self.shards[&shard];
+        for other in nodes.iter().filter(|node| node.id != self.id) {
+            other.delete_copy(shard, kept.log.last().map(LogIdRecord::of)).await.map_err(RecoverError::Write)?;
+        }
+        kept.continue_alone(&self.log, self.id, times).await
+    }
+
     /// Makes the rows durable, and then the new start of each shard's log.
     async fn make_durable(&self) -> Result<(), RecoverError> {
         self.files.kv.flush().await.map_err(RecoverError::Rows)?;
         self.log.write_checkpoint().await.map(drop).map_err(RecoverError::Write)
     }
 
-    /// Deletes this node's copy of the root shard, if it has one, in the order of `hosting.rs`. `kept` is the last
+    /// Deletes this node's copy of a shard, if it has one, in the order of `hosting.rs`. `kept` is the last
     /// entry of the copy that stays. After a crash, a half-deleted copy votes for no log that ends before `kept`.
-    async fn delete_root_copy(&self, kept: Option<LogIdRecord>) -> io::Result<()> {
+    async fn delete_copy(&self, shard: ShardId, kept: Option<LogIdRecord>) -> io::Result<()> {
         let MemberFiles { disk, kv, release } = &self.files;
         let Some(mut identity) = read_identity(disk.as_ref()).await? else { return Ok(()) };
-        let Some(hosted) = identity.shards.iter_mut().find(|hosted| hosted.shard == ShardId::ROOT) else {
+        let Some(hosted) = identity.shards.iter_mut().find(|hosted| hosted.shard == shard) else {
             return Ok(());
         };
         hosted.since = hosted.since.max(kept);
         write_identity(disk, &identity).await?;
-        self.log.forget(ShardId::ROOT).await?;
-        ShardState::open(join::state_parts(&identity, ShardId::ROOT, kv, *release)).await?.give_up().await?;
-        identity.shards.retain(|hosted| hosted.shard != ShardId::ROOT);
+        self.log.forget(shard).await?;
+        ShardState::open(join::state_parts(&identity, shard, kv, *release)).await?.give_up().await?;
+        identity.shards.retain(|hosted| hosted.shard != shard);
         write_identity(disk, &identity).await
     }
 }

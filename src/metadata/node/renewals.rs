@@ -17,6 +17,7 @@ use futures::future::join_all;
 
 use super::start::hello;
 use super::{Node, Shard};
+use crate::learners::learners_of;
 use crate::limits::RENEWAL_PAUSE;
 use crate::log::GenerationRecord;
 use crate::service::HelloCall;
@@ -52,8 +53,12 @@ async fn renew_always(node: &Node, mut call: HelloCall) {
 }
 
 fn peers_of(shards: &[Arc<Shard>], own: NodeId) -> BTreeSet<NodeId> {
-    let voters = shards.iter().flat_map(|shard| shard.membership().voter_ids().collect::<Vec<_>>());
-    voters.filter(|voter| *voter != own).collect()
+    let witnesses = shards.iter().flat_map(|shard| {
+        let membership = shard.membership();
+        // Only its learner can notice an old copy of a sole voter.
+        membership.voter_ids().chain(learners_of(own, &membership)).collect::<Vec<_>>()
+    });
+    witnesses.filter(|witness| *witness != own).collect()
 }
 
 /// Returns whether the upgrade is finished. Any shard can tell, because no older release may start once the first shard

@@ -26,6 +26,7 @@ use openraft::{Raft, ReadPolicy};
 use super::Node;
 use super::heartbeats::Heartbeats;
 use super::identity::{HostedShard, IdentityRecord};
+use crate::learners::Learners;
 use crate::limits::{COMMAND_BYTES_MAX, ELECTION_MAX, PROPOSAL_WAIT_MAX, STOP_GRACE};
 use crate::log::{ShardLog, ShardLogStorage};
 use crate::network::{Copies, Elections, LowSpaceMembers, NetworkParts, PeerFactory};
@@ -57,6 +58,7 @@ pub(crate) struct Shard {
     rounds: Arc<Rounds<Result<(), ServiceError>>>,
     /// The snapshots that this member is sending as the leader, and the progress of their receivers.
     pub(crate) copies: Arc<Copies>,
+    pub(super) learners: Arc<Learners>,
     /// Members that have told this leader that they have little space.
     low_space: Arc<LowSpaceMembers>,
 }
@@ -70,11 +72,15 @@ impl Shard {
         hosted: HostedShard,
         state: Arc<ShardState>,
     ) -> io::Result<Self> {
-        let (low_space, copies) = (Arc::<LowSpaceMembers>::default(), Arc::<Copies>::default());
-        let parts = NetworkParts {
-            log: node.log.shard(hosted.shard),
-            copies: Arc::clone(&copies),
-            low_space: Arc::clone(&low_space),
+        let log = node.log.shard(hosted.shard);
+        let membership = newest_membership(&log, &state);
+        let last = log.last().max(state.applied());
+        let learners = Learners::new(hosted.shard, identity.node, node.context.clock.clone(), &membership, last);
+        let parts = Arc::new(NetworkParts {
+            log,
+            copies: Arc::default(),
+            learners: Arc::new(learners),
+            low_space: Arc::default(),
             directory: node.directory.clone(),
             clock: node.context.clock.clone(),
             entropy: node.context.entropy.clone(),
@@ -83,12 +89,13 @@ impl Shard {
             generation: identity.generation,
             start: node.start.get().cloned(),
             shard: hosted.shard,
-        };
+        });
         let config = raft_config(hosted.shard)?;
-        let peers = PeerFactory(Arc::new(parts));
+        let peers = PeerFactory(Arc::clone(&parts));
         let elections = Arc::new(Elections::new(Arc::clone(&peers.0)));
         let storage = ShardLogStorage::new(hosted.shard, Arc::clone(&node.log)).with_elections(&elections);
-        let machine = ShardMachine::new(Arc::clone(&state), Arc::clone(&node.flushes), node.context.clock.clone());
+        let machine = ShardMachine::new(Arc::clone(&state), Arc::clone(&node.flushes), node.context.clock.clone())
+            .with_learners(Arc::clone(&parts.learners));
         let raft = Raft::new(identity.node, config, peers, storage, machine).await.map_err(io::Error::other)?;
         elections.attach(&raft);
         let voters = identity.first_voters(hosted);
@@ -98,27 +105,25 @@ impl Shard {
                 Err(error) => return Err(io::Error::other(error)),
             }
         }
-        Ok(Self::assemble(node, hosted.shard, raft, state, low_space, copies, elections))
+        Ok(Self::assemble(node, &parts, raft, state, elections))
     }
 
     fn assemble(
         node: &Node,
-        shard: ShardId,
+        parts: &NetworkParts,
         raft: ShardRaft,
         state: Arc<ShardState>,
-        low_space: Arc<LowSpaceMembers>,
-        copies: Arc<Copies>,
         elections: Arc<Elections>,
     ) -> Self {
         let id = *raft.node_id();
-        let log = node.log.shard(shard);
+        let log = Arc::clone(&parts.log);
         let read_round = ReadRound { raft: raft.clone(), state: Arc::clone(&state), log: Arc::clone(&log), node: id };
         let rounds = Rounds::new(node.context.tasks.clone(), move || {
             let read_round = read_round.clone();
             async move { read_round.run().await }
         });
         Self {
-            id: shard,
+            id: parts.shard,
             heartbeats: Heartbeats::start(
                 &node.context,
                 raft.clone(),
@@ -133,8 +138,9 @@ impl Shard {
             clock: node.context.clock.clone(),
             proposed: AtomicU64::new(0),
             rounds,
-            low_space,
-            copies,
+            low_space: Arc::clone(&parts.low_space),
+            copies: Arc::clone(&parts.copies),
+            learners: Arc::clone(&parts.learners),
         }
     }
 
@@ -330,6 +336,11 @@ impl ReadRound {
         let membership = Arc::clone(&metrics.borrow_watched().membership_config);
         only_voter(membership.membership()) == Some(self.node)
     }
+}
+
+/// Returns the newest membership of a member that is not running: from its log, or else from its rows.
+pub(super) fn newest_membership(log: &ShardLog, state: &ShardState) -> Membership {
+    log.last_membership().unwrap_or_else(|| state.progress().membership.membership().clone())
 }
 
 /// Returns the only voter, if there is exactly one.

@@ -17,17 +17,19 @@ use cairn_runtime::select::{Either, select};
 use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
 use super::identity::{HostedShard, IdentityRecord, write_identity};
-use super::{Node, Shard, compare, feed_space, flush, renewals, step_down};
-use crate::limits::{HELLO_PAUSE, HELLO_TIMEOUT, LATE_HELLO_PAUSE};
+use super::shard::newest_membership;
+use super::{Node, Shard, compare, feed_space, flush, lag_notes, renewals, step_down};
+use crate::learners::learners_of;
+use crate::limits::{HELLO_PAUSE, HELLO_TIMEOUT, LATE_HELLO_PAUSE, LEARNER_WAIT_MAX};
 use crate::log::GenerationRecord;
-use crate::raft::SenderStart;
+use crate::raft::{Membership, SenderStart};
 use crate::root;
 use crate::service::{HelloCall, ServiceError, ShardStatus};
 use crate::state::ShardState;
 
 /// The voter sets of a shard: normally one, but two during a membership change. A majority of each set must record the
 /// node's new generation.
-type Majorities = Vec<BTreeSet<NodeId>>;
+pub(super) type Majorities = Vec<BTreeSet<NodeId>>;
 
 /// Starts the node. If this fails, the node is quarantined, with the error as the reason.
 pub(super) async fn start(node: Arc<Node>) {
@@ -51,12 +53,16 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
     let mut waiting = Vec::new();
     for hosted in &identity.shards {
         let state = Arc::new(ShardState::open(node.state_parts(&identity, hosted.shard)).await?);
-        let majorities = majorities(node, &identity, *hosted, &state);
-        waiting.push(WaitingShard { shard: hosted.shard, state, majorities });
+        let membership = newest_membership(&node.log.shard(hosted.shard), &state);
+        let majorities = majorities(&identity, *hosted, &membership);
+        node.voters_at_start.lock().insert(hosted.shard, majorities.clone());
+        let learners = learners_of(identity.node, &membership);
+        waiting.push(WaitingShard { shard: hosted.shard, state, majorities, learners });
     }
     let tasks = &node.context.tasks;
     gauges::register(&node.me(), Node::read_gauges);
     tasks.spawn("metadata flusher", OnExit::Report, flush::run(node.me()));
+    tasks.spawn("notes of lags", OnExit::Report, lag_notes::run(node.me()));
     tasks.spawn("digest comparison", OnExit::Report, compare::run(node.me()));
     tasks.spawn("fitness to lead", OnExit::Report, node.me().run_until_leaving(step_down::run(node.me())));
     tasks.spawn("space of feeds", OnExit::Report, node.me().run_until_leaving(feed_space::run(node.me())));
@@ -93,6 +99,8 @@ struct WaitingShard {
     shard: ShardId,
     state: Arc<ShardState>,
     majorities: Majorities,
+    /// Empty unless this node is the sole voter.
+    learners: Vec<NodeId>,
 }
 
 /// Starts each shard in which a majority knows the node's new generation, and removes it from `waiting`. Also removes
@@ -133,6 +141,7 @@ async fn learn_voters(node: &Node, announcement: &mut Announcement, waiting: &mu
         if voters.contains(&own) {
             announcement.missing.extend(voters.iter().filter(|voter| **voter != own));
             next.majorities = vec![voters];
+            node.voters_at_start.lock().insert(next.shard, next.majorities.clone());
         }
     }
 }
@@ -164,9 +173,7 @@ async fn begin_generation(node: &Node) -> io::Result<(IdentityRecord, Generation
 
 /// Returns the voters of a shard, from the log or the rows. In a new member, both might still be empty. Then returns
 /// the shard's first voters, or an empty set if this node is not one of them.
-fn majorities(node: &Node, identity: &IdentityRecord, hosted: HostedShard, state: &ShardState) -> Majorities {
-    let logged = node.log.shard(hosted.shard).last_membership();
-    let membership = logged.unwrap_or_else(|| state.progress().membership.membership().clone());
+fn majorities(identity: &IdentityRecord, hosted: HostedShard, membership: &Membership) -> Majorities {
     let sets = membership.get_joint_config().clone();
     if sets.iter().all(BTreeSet::is_empty) { vec![identity.first_voters(hosted)] } else { sets }
 }
@@ -176,6 +183,8 @@ struct Announcement {
     call: HelloCall,
     /// Peers that do not know about the start yet.
     missing: BTreeSet<NodeId>,
+    /// The learners of the shards in which this node is the sole voter. Only they can notice an old copy of it.
+    learners: BTreeSet<NodeId>,
 }
 
 impl Announcement {
@@ -190,13 +199,22 @@ impl Announcement {
             ..HelloCall::default()
         };
         let voters = shards.iter().flat_map(|shard| &shard.majorities).flatten().copied();
-        Self { call, missing: voters.filter(|voter| *voter != identity.node).collect() }
+        let learners: BTreeSet<NodeId> = shards.iter().flat_map(|shard| &shard.learners).copied().collect();
+        let missing = voters.chain(learners.iter().copied()).filter(|peer| *peer != identity.node).collect();
+        Self { call, missing, learners }
     }
 
     /// Keeps trying to reach the remaining peers. This node must not run if its directory is an old copy, or if an
     /// operator has declared it lost for good. A remaining peer might be the only one that knows this.
     async fn finish(mut self, node: Arc<Node>) {
-        while !self.missing.is_empty() && !is_over_after(&node, LATE_HELLO_PAUSE).await {
+        // A sole voter serves nothing while its first entry waits for the learner. Ask often until well after that wait,
+        // so that an old copy is stopped before it serves.
+        let hurry_until = node.context.clock.now() + 2 * LEARNER_WAIT_MAX;
+        while !self.missing.is_empty() {
+            let hurries = node.context.clock.now() < hurry_until && !self.missing.is_disjoint(&self.learners);
+            if is_over_after(&node, if hurries { HELLO_PAUSE } else { LATE_HELLO_PAUSE }).await {
+                return;
+            }
             self.missing.retain(|peer| !node.has_given_up(*peer));
             if !self.tell(&node).await {
                 return;

@@ -9,15 +9,17 @@ use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_types::{LogIndex, NodeId, ShardId};
 use openraft::async_runtime::WatchReceiver;
 
-use super::{Node, Shard};
+use super::{HostedShard, Node, Shard};
 use crate::limits::ELECTION_MAX;
-use crate::raft::LogId;
-use crate::service::{DigestAt, MemberStatus, NodeStatus, ShardStatus};
+use crate::raft::{LogId, LogIdRecord, VoterSet};
+use crate::service::{DigestAt, MemberStatus, NodeStatus, ShardCopy, ShardStatus};
 
 impl Node {
     pub(super) fn present_status(&self) -> NodeStatus {
         let identity = self.identity.lock().clone().unwrap_or_default();
         NodeStatus {
+            directory: self.path.get().cloned().unwrap_or_default(),
+            copies: identity.shards.iter().filter_map(|hosted| self.copy_of(*hosted)).collect(),
             cluster: identity.cluster,
             node: identity.node,
             generation: identity.generation,
@@ -61,6 +63,21 @@ impl Node {
         }
     }
 
+    /// Describes this node's copy of a shard. Returns `None` if the node is still copying the shard.
+    fn copy_of(&self, hosted: HostedShard) -> Option<ShardCopy> {
+        let last = self.log.shard(hosted.shard).last();
+        // The log of a quarantined node may be damaged, and then says nothing about the rows.
+        if !hosted.is_copied(last) && self.quarantine.lock().is_none() {
+            return None;
+        }
+        let sets = match self.shard(hosted.shard) {
+            Some(shard) => shard.membership().get_joint_config().clone(),
+            None => self.voters_at_start.lock().get(&hosted.shard).cloned().unwrap_or_default(),
+        };
+        let voters = sets.into_iter().map(|set| VoterSet { nodes: set.into_iter().collect() }).collect();
+        Some(ShardCopy { shard: hosted.shard, last: last.map(LogIdRecord::of), voters, ..ShardCopy::default() })
+    }
+
     fn failed_shards(&self) -> Vec<ShardStatus> {
         let status = |(shard, failure): (&ShardId, &String)| ShardStatus {
             shard: *shard,
@@ -77,18 +94,19 @@ impl Shard {
         let last = metrics.last_log_index.unwrap_or_default();
         let membership = metrics.membership_config.membership();
         let voters: BTreeSet<NodeId> = membership.voter_ids().collect();
+        let is_only_voter = voters.iter().eq([&self.node()]);
         let member = |node: NodeId| {
             let progress = metrics.replication.as_ref().and_then(|all| all.get(&node));
             let matched = progress.and_then(|matched| matched.as_ref()).map(LogId::index).unwrap_or_default();
             let is_known = metrics.replication.is_some();
             let lag = if is_known { last.saturating_sub(matched) } else { 0 };
-            MemberStatus { node, is_voter: voters.contains(&node), matched: LogIndex(matched), lag }
+            let is_in_step = is_known && is_only_voter && self.learners.is_in_step(node);
+            MemberStatus { node, is_voter: voters.contains(&node), matched: LogIndex(matched), lag, is_in_step }
         };
         let DigestRow { index: digest_index, digest } = self.state.progress().digest;
         let is_stalled = self.state.is_stalled(self.clock().now());
         let is_confirmed =
             metrics.last_quorum_acked.as_ref().is_some_and(|at| openraft::Instant::elapsed(&**at) < ELECTION_MAX);
-        let is_only_voter = voters.iter().eq([&self.node()]);
         ShardStatus {
             shard: self.id,
             committed: index(metrics.local_committed),

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use cairn_types::record::record;
-use cairn_types::{Generation, NodeId, ShardId};
+use cairn_types::{Generation, LogIndex, NodeId, ShardId};
 
 use super::codec::{EntryRecord, LogIdRecord, VoteRecord};
 
@@ -37,6 +37,8 @@ record! {
         /// The member for which the call is meant. If a different node receives the call, it refuses.
         8 => pub recipient: NodeId,
         9 => pub start: Option<SenderStart>,
+        /// From a sole voter to its learner: the last entry that the voter may have applied. Otherwise 0.
+        10 => pub applied: LogIndex,
     }
 }
 

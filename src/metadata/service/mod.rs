@@ -37,7 +37,7 @@ pub use health::{
 };
 pub use remote::RemoteMetadata;
 pub use rights::{identity_of, known_peers};
-pub use status::{DigestAt, MemberStatus, NodeStatus, ShardStatus};
+pub use status::{DigestAt, MemberStatus, NodeStatus, ShardCopy, ShardStatus};
 
 use crate::raft::{AppendAnswer, AppendCall, VoteAnswer, VoteCall};
 

@@ -5,6 +5,7 @@ use cairn_tls::{Identity, Refusals};
 use cairn_types::record::record;
 use cairn_types::{ClusterId, Digest128, FormatNumber, Generation, LogIndex, NodeId, ShardId};
 
+use crate::raft::{LogIdRecord, VoterSet};
 use crate::root::MetadataCopies;
 
 record! {
@@ -17,6 +18,9 @@ record! {
         3 => pub matched: LogIndex,
         /// Number of entries that the member lacks.
         4 => pub lag: u64,
+        /// Whether this is the learner of a sole voter, has every acknowledged write, and is awaited by new writes.
+        /// Never set before `METADATA_COPIES_FORMAT`, because release 0.2.0 refuses the field.
+        5 => pub is_in_step: bool,
     }
 }
 
@@ -70,6 +74,18 @@ record! {
 }
 
 record! {
+    /// A copy of a shard from which a recovery could continue. Its member need not run.
+    #[derive(Eq)]
+    pub struct ShardCopy {
+        1 => pub shard: ShardId,
+        /// Last entry of the copy's log.
+        2 => pub last: Option<LogIdRecord>,
+        /// The voters as this copy knows them: one set, or two during a change. Empty if the rows were not read yet.
+        3 => pub voters: Vec<VoterSet>,
+    }
+}
+
+record! {
     #[derive(Eq)]
     pub struct NodeStatus {
         /// The node's cluster; empty until the node has joined one.
@@ -115,6 +131,10 @@ record! {
         110 => pub is_log_slow: bool,
         /// Whether the log has waited for a sync for longer than any request waits.
         111 => pub is_log_stuck: bool,
+        /// The data directory of a `cairn metadata`. Empty in `cairn server`, and before release 0.3.0.
+        120 => pub directory: String,
+        /// The shards that the node has finished copying. A quarantined node lists all its shards.
+        121 => pub copies: Vec<ShardCopy>,
         /// The node's setting `zone`.
         130 => pub zone: String,
         131 => pub metadata_copies: MetadataCopies,

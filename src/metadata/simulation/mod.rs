@@ -7,6 +7,7 @@ mod faults;
 mod feeds;
 mod full_disks;
 mod health;
+mod learners;
 mod members;
 mod quotas;
 mod reads;

@@ -4,6 +4,8 @@
 use std::io;
 use std::sync::Arc;
 
+use cairn_catalog::format::METADATA_COPIES_FORMAT;
+use cairn_catalog::query::{GetFormat, TypedQuery};
 use cairn_catalog::reply::Reply;
 use cairn_runtime::Clock;
 use futures::{FutureExt, Stream, StreamExt};
@@ -13,6 +15,7 @@ use openraft::{EntryPayload, OptionalSend};
 use super::apply::{Step, apply_steps};
 use super::shard_state::{Progress, ShardState};
 use super::snapshot::{ShardSnapshot, SnapshotReader};
+use crate::learners::Learners;
 use crate::limits::{APPLY_BYTES_MAX, APPLY_ENTRIES_MAX};
 use crate::raft::{Entry, LogId, Outcome, RaftSnapshot, RaftTypes, SnapshotMeta, StoredMembership};
 use crate::rounds::Rounds;
@@ -27,6 +30,7 @@ pub(crate) struct ShardMachine {
     state: Arc<ShardState>,
     flushes: Arc<FlushRounds>,
     clock: Clock,
+    learners: Option<Arc<Learners>>,
 }
 
 /// Builds a snapshot for Raft. Raft deletes log entries only after it has a snapshot that includes them. Here the rows
@@ -40,7 +44,34 @@ pub(crate) struct FlushedState {
 
 impl ShardMachine {
     pub(crate) fn new(state: Arc<ShardState>, flushes: Arc<FlushRounds>, clock: Clock) -> Self {
-        Self { state, flushes, clock }
+        Self { state, flushes, clock, learners: None }
+    }
+
+    /// Makes the machine wait for `learners` before it applies an entry.
+    pub(crate) fn with_learners(self, learners: Arc<Learners>) -> Self {
+        Self { learners: Some(learners), ..self }
+    }
+
+    async fn wait_for_learners(&self, entries: &[Entry]) {
+        let (Some(learners), Some(last)) = (&self.learners, entries.last()) else { return };
+        let changed = entries.iter().rev().find_map(|entry| match &entry.payload {
+            EntryPayload::Membership(membership) => Some(membership),
+            EntryPayload::Blank | EntryPayload::Normal(_) => None,
+        });
+        let applied = self.state.progress().membership;
+        learners.wait_for(last.log_id.index(), changed.unwrap_or_else(|| applied.membership())).await;
+    }
+
+    /// Tells the learners when the shard has the format from which they may be reported as in step.
+    async fn note_format(&self) {
+        let Some(learners) = self.learners.as_ref().filter(|learners| learners.awaits_format()) else { return };
+        // If the row cannot be read now, the next batch tries again.
+        let Ok(answer) = self.state.answer(Arc::new(GetFormat.into_query())).await else { return };
+        if GetFormat::unpack(answer).expect("every shard answers the query for its format").format
+            >= METADATA_COPIES_FORMAT
+        {
+            learners.note_format();
+        }
     }
 
     async fn install(&self, meta: &SnapshotMeta, snapshot: ShardSnapshot) -> io::Result<()> {
@@ -114,7 +145,8 @@ impl RaftStateMachine<RaftTypes> for ShardMachine {
                 self.state.set_applying_since(None);
                 return Ok(());
             }
-            let (entries, responders): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+            let (entries, responders): (Vec<Entry>, Vec<_>) = batch.into_iter().unzip();
+            self.wait_for_learners(&entries).await;
             let steps = entries.into_iter().map(Step::of).collect::<io::Result<Vec<_>>>()?;
             let replies: Vec<Reply> = apply_steps(&self.state, steps).await?;
             for (responder, reply) in responders.into_iter().zip(replies) {
@@ -122,6 +154,7 @@ impl RaftStateMachine<RaftTypes> for ShardMachine {
                     responder.send(Outcome(reply));
                 }
             }
+            self.note_format().await;
         }
     }
 

@@ -18,6 +18,8 @@ use crate::replicator;
 #[derive(Default)]
 pub(super) struct Responses {
     pub(super) metadata: BTreeMap<NodeId, NodeStatus>,
+    /// The metadata nodes at whose addresses another node answers, with the id of that node. An empty node has id 0.
+    pub(super) successors: BTreeMap<NodeId, NodeId>,
     /// The disks of each storage node.
     pub(super) storage: BTreeMap<NodeId, Vec<DiskStatus>>,
     /// Nodes with a registered session. Other nodes cannot query a gateway, so the gateway's session is the only sign
@@ -91,6 +93,7 @@ pub(super) fn nodes(members: &Members, responses: &Responses) -> Vec<NodeLine> {
             role: shown_role(member, &responses.sessions),
             address: member.row.profile.address.clone(),
             zone: member.row.profile.zone.clone(),
+            answers_as: responses.successors.get(&member.node).map(|successor| successor.0),
             up: responses.is_up(member.node),
         })
         .collect()
@@ -215,6 +218,7 @@ fn shard(responses: &Responses, node: NodeId, status: &ShardStatus) -> ShardLine
     let member = |member: &MemberStatus| MemberLine {
         node: member.node.0,
         is_learner: !member.is_voter,
+        is_in_step: member.is_in_step && responses.failure(member.node, status.shard).is_none(),
         lag_entries: leads.then_some(member.lag),
         failure: responses.failure(member.node, status.shard),
         is_catching_up: responses.is_catching_up(member.node, status.shard),

@@ -50,6 +50,7 @@ CORE_SCENARIOS = {
     "test_oss_objects.py::test_an_object_of_one_dialect_reads_back_in_the_other",
     "test_oss_multipart.py::test_the_dialect_of_the_completion_decides_the_smallest_part",
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
+    "test_two_disks.py::test_every_object_survives_the_loss_of_the_first_disk",
     "test_healing.py::test_a_lost_disk_is_rebuilt_on_its_replacement",
     "test_oss_image_requests.py::test_both_dialects_get_the_same_picture_without_the_checksums_of_its_source",
     "test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[this build-1]",
