@@ -292,7 +292,12 @@ def test_a_removed_metadata_node_that_returns_sets_its_state_aside_and_is_added_
     # `metadata remove` runs twice, to show that it can be repeated.
     for noun in ("metadata", "metadata", "node"):
         cluster.admin.show(noun, "remove", "3")
-    assert "shards have only two members" in cluster.admin.refusal("status", "--check")
+
+    def roles():
+        shards = cluster.admin.status()["shards"]
+        return [[(member["node"], member["is_learner"]) for member in shard["members"]] for shard in shards]
+
+    wait_until(lambda: roles() == [[(1, False), (2, True)]] * 9, "the two other nodes are a voter and a learner")
     cluster.start_processes([third], ready=False)
     wait_until(lambda: "to use this node again" in Path(third["log"]).read_text(), "the node is empty")
     assert (Path(third["data"][0]) / "rows-of-member-3").exists()

@@ -47,6 +47,17 @@ def test_configuration_becomes_variables_and_that_of_a_role_wins():
     assert wanted.items() <= variables.items()
 
 
+@pytest.mark.parametrize("role", ["metadata", "storage"])
+def test_a_node_gets_the_zone_of_its_machine(role):
+    rendered = objects({})
+    pod = pod_of(rendered, role)["spec"]
+    assert "--zone-label=topology.kubernetes.io/zone" in pod["initContainers"][0]["args"]
+    assert {"name": "CAIRN_CONFIG", "value": "/run/cairn/zone.toml"} in pod["containers"][0]["env"]
+    assert ("ServiceAccount", pod["serviceAccountName"]) in rendered
+    (binding,) = (item for (kind, _), item in rendered.items() if kind == "ClusterRoleBinding")
+    assert pod["serviceAccountName"] in [subject["name"] for subject in binding["subjects"]]
+
+
 def test_without_zones_the_chart_needs_no_rights_outside_its_namespace():
     rendered = objects({"zoneLabel": "", "monitoring": {"podMonitor": True, "labels": {"release": "metrics"}}})
     assert {item["metadata"].get("namespace") for item in rendered.values()} == {"cairn"}

@@ -26,3 +26,4 @@ mod runs;
 mod same_log;
 mod versioned_seed;
 mod workload;
+mod zones_seed;

@@ -8,7 +8,7 @@ use cairn_types::planted::Bug;
 use crate::log_watch::LogWatch;
 use crate::operator::{Script, Step};
 use crate::runs::old_cache::a_policy_governs_where_a_cache_is_old;
-use crate::{healing_seed, lifecycle, migration, operator_seed, regions, versioned_seed};
+use crate::{healing_seed, lifecycle, migration, operator_seed, regions, versioned_seed, zones_seed};
 
 /// Number of seeds that are tried for a bug.
 const SEEDS_MAX: usize = 12;
@@ -110,6 +110,11 @@ fn the_oracle_detects_a_shard_that_shrinks_onto_a_dead_node() {
 #[test]
 fn the_oracle_detects_a_number_of_failures_that_ignores_the_metadata() {
     is_found(Bug::MetadataNotCounted, operator_seed::watched_run, &["L5 is broken"]);
+}
+
+#[test]
+fn the_oracle_detects_a_zone_with_the_majority_of_a_shard() {
+    is_found(Bug::ZoneGetsMajority, zones_seed::watched_run, &["zones is broken"]);
 }
 
 #[test]

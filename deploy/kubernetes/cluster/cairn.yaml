@@ -110,6 +110,17 @@ metadata:
     app.kubernetes.io/instance: cairn
     app.kubernetes.io/component: setup
 ---
+# Lets the init container of a metadata pod read the labels of its machine.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: cairn-metadata
+  namespace: cairn
+  labels:
+    app.kubernetes.io/name: cairn
+    app.kubernetes.io/instance: cairn
+    app.kubernetes.io/component: metadata
+---
 # Lets the init container of a storage pod read the labels of its machine.
 apiVersion: v1
 kind: ServiceAccount
@@ -132,6 +143,7 @@ kind: ClusterRoleBinding
 metadata: {name: cairn.cairn}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cairn.cairn}
 subjects:
+  - {kind: ServiceAccount, name: cairn-metadata, namespace: cairn}
   - {kind: ServiceAccount, name: cairn-storage, namespace: cairn}
 ---
 # The job has no right to change or delete a secret.
@@ -412,6 +424,7 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      serviceAccountName: cairn-metadata
       terminationGracePeriodSeconds: 330
       shareProcessNamespace: true
       # A machine with two of these pods could never be drained, and its failure would count twice.
@@ -459,12 +472,15 @@ spec:
             - --name=$(POD)
             - --host=cairn
             - --host=localhost
+            - --machine=$(MACHINE)
+            - --zone-label=topology.kubernetes.io/zone
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           volumeMounts:
             - {name: identity, mountPath: /run/cairn}
             - {name: authority, mountPath: /etc/cairn/authority, readOnly: true}
+            - {name: api-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         - name: cairn
           image: localhost/cairn:0.3.0
@@ -482,6 +498,8 @@ spec:
               value: "0.0.0.0:9002"
             - name: CAIRN_CERTIFICATES
               value: "/run/cairn"
+            - name: CAIRN_CONFIG
+              value: "/run/cairn/zone.toml"
             - name: CAIRN_DATA
               value: "/data/metadata"
             - name: CAIRN_METADATA
@@ -515,6 +533,11 @@ spec:
       volumes:
         - {name: identity, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
         - {name: authority, secret: {secretName: cairn-authority}}
+        - name: api-token
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -990,7 +1013,7 @@ kind: Job
 metadata:
   # A job's pod cannot be changed, so each change of the pod gives the job a new name. Later jobs only check that the
   # secrets exist.
-  name: cairn-setup-0da55b92
+  name: cairn-setup-5f3d7172
   namespace: cairn
   labels:
     app.kubernetes.io/name: cairn

@@ -298,7 +298,7 @@ kind: Job
 metadata:
   # A job's pod cannot be changed, so each change of the pod gives the job a new name. Later jobs only check that the
   # secrets exist.
-  name: cairn-setup-a906840c
+  name: cairn-setup-bb8270e1
   namespace: cairn
   labels:
     app.kubernetes.io/name: cairn

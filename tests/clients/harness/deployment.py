@@ -297,6 +297,8 @@ class Cluster(Deployment):
     """`cairn cluster up` with 3 metadata, 6 storage, 2 gateway and 1 replicator processes."""
 
     kind = "cluster"
+    metadata_count = 3
+    zone_count = None  # divides the metadata nodes and the storage nodes into zone-1, zone-2 and so on
     storage_count = 6
     gateway_count = 2
     replicator_count = 1
@@ -314,20 +316,22 @@ class Cluster(Deployment):
     def launch(self):
         """Starts `cairn cluster up`, the supervisor of all other processes. Does not wait for the cluster."""
         if self.first_port is None:
-            self.first_port = PORTS.take(2 * (3 + self.storage_count + self.gateway_count) + self.replicator_count)
+            with_two_ports = self.metadata_count + self.storage_count + self.gateway_count
+            self.first_port = PORTS.take(2 * with_two_ports + self.replicator_count)
         self.daemon = Daemon(
             [
                 cairn_binary(),
                 "cluster",
                 "up",
                 "--metadata",
-                "3",
+                str(self.metadata_count),
                 "--storage",
                 str(self.storage_count),
                 "--gateways",
                 str(self.gateway_count),
                 "--replicators",
                 str(self.replicator_count),
+                *(["--zones", str(self.zone_count)] if self.zone_count else []),
                 "--dir",
                 self.state,
             ],

@@ -68,6 +68,7 @@ impl Installation {
             ("root-secret-key", SECRET_KEY.to_owned()),
             ("rebuild-after", format!("{}s", self.shape.rebuild_after.as_secs())),
             ("lifecycle-day", format!("{}s", self.shape.day.as_secs())),
+            ("metadata-copies", self.shape.metadata_copies.to_owned()),
             ("disk-queue-size", "32MiB".to_owned()),
             // The defaults of these two keys depend on the machine that runs the test.
             ("memory", "4GiB".to_owned()),
@@ -76,6 +77,10 @@ impl Installation {
         let mut flags: Flags = single.into_iter().map(|(key, value)| (key, vec![value])).collect();
         flags.insert("metadata", self.contacts.lock().iter().map(ToString::to_string).collect());
         flags.insert("data", data);
+        let mut zones = self.shape.metadata_zones.iter().enumerate();
+        if let Some((_, zone)) = zones.find(|(index, _)| host.name().ends_with(&format!("metadata-{index}"))) {
+            flags.insert("zone", vec![(*zone).to_owned()]);
+        }
         Resolved::of_flags(role, flags).expect("the settings are valid")
     }
 

@@ -51,6 +51,10 @@ pub(crate) struct Shape {
     pub(crate) metadata: usize,
     /// Machines for metadata nodes that are added later.
     pub(crate) spare_metadata: usize,
+    /// The zones of the first metadata nodes. The other nodes have none.
+    pub(crate) metadata_zones: &'static [&'static str],
+    /// The setting `metadata-copies`.
+    pub(crate) metadata_copies: &'static str,
     pub(crate) data_shards: u32,
     pub(crate) storage: usize,
     pub(crate) disks_per_node: usize,
@@ -72,6 +76,8 @@ impl Shape {
     pub(crate) const WHOLE: Self = Self {
         metadata: 3,
         spare_metadata: 0,
+        metadata_zones: &[],
+        metadata_copies: "auto",
         data_shards: DATA_SHARDS,
         storage: 6,
         disks_per_node: 1,

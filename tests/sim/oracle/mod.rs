@@ -141,6 +141,13 @@ impl<'a> Oracle<'a> {
         assert_kept("L5", sites.check(claim));
     }
 
+    /// Checks that no zone holds the majority of a shard. `zones` are those of the metadata nodes, by index. The
+    /// members must have come to rest.
+    pub(crate) fn check_zones(&self, zones: &[&str]) {
+        let nodes = (0..zones.len()).map(|index| self.cluster.metadata_machine(index).node());
+        assert_kept("zones", self.voters.borrow().survive_each_zone(&nodes.zip(zones.iter().copied()).collect()));
+    }
+
     async fn watch_summaries(&self) {
         loop {
             self.clock.sleep(PICTURE_INTERVAL).await;

@@ -1,4 +1,5 @@
-//! Watches the voters of the shards: no shard is moved onto nodes that are down, and status counts no dead voter.
+//! Watches the voters of the shards: no shard is moved onto nodes that are down, status counts no dead voter, and no
+//! zone holds a majority.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -63,6 +64,17 @@ impl Voters {
         }
     }
 
+    /// Checks that each shard keeps a majority without any one zone.
+    pub(super) fn survive_each_zone(&self, zones: &BTreeMap<NodeId, &str>) -> Result<(), String> {
+        for (shard, voters) in &self.voters {
+            let inside = |zone: &str| voters.iter().filter(|voter| zones[*voter] == zone).count();
+            if let Some(zone) = zones.values().find(|zone| 2 * inside(zone) >= voters.len()) {
+                return Err(format!("{shard} has no majority without zone {zone}: its voters are {voters:?}"));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks the claim "3 voters each", or a lower number.
     pub(super) fn count_holds(&self, health: &Health) -> Result<(), String> {
         let mut short = self.short.already_at(before(health.made, CLAIM_LAG));
@@ -110,6 +122,13 @@ mod tests {
     fn a_dead_node_may_leave_but_not_join() {
         assert!(after_deaths().update(&running(&[1, 2], false), second(2)).is_ok());
         assert!(after_deaths().update(&running(&[1, 2, 4], false), second(2)).is_err());
+    }
+
+    #[test]
+    fn two_of_three_voters_in_one_zone_are_rejected() {
+        let accepts =
+            |zones: [&str; 3]| after_deaths().survive_each_zone(&(1..).map(NodeId).zip(zones).collect()).is_ok();
+        assert!(accepts(["a", "b", "c"]) && !accepts(["a", "b", "a"]));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 {{- $own := index .Values $role }}
 {{- $_ := set . "servesS3" (eq $role (include "cairn.s3Role" .)) }}
 {{- $_ = set . "isNode" (has $role (list "metadata" "storage")) }}
-{{- $_ = set . "hasZone" (and (eq $role "storage") .Values.zoneLabel) }}
+{{- $_ = set . "hasZone" (and .isNode .Values.zoneLabel) }}
 {{- $_ = set . "disks" (include "cairn.disks" . | splitList " " | compact) }}
 {{- $labels := include "cairn.labels" . }}
 {{- $secrets := dict }}
@@ -52,7 +52,7 @@ spec:
     spec:
       {{- include "cairn.pod" . | nindent 6 }}
       {{- if .hasZone }}
-      serviceAccountName: {{ .Release.Name }}-storage
+      serviceAccountName: {{ .Release.Name }}-{{ $role }}
       {{- end }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       shareProcessNamespace: {{ .Values.shareProcessNamespace | default false }}
