@@ -4,6 +4,7 @@ import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
+from harness.bucket_logs import HOURLY, JOURNAL, allow_logs, flush, set_logging
 from harness.processes import run
 from harness.waiting import wait_until
 from harness.webhook import Webhook, notify, queue
@@ -59,6 +60,22 @@ def test_a_dead_webhook_fails_the_check_but_does_not_block_a_restart(own_server)
         wait_until(lambda: texts(server, "events_lost"), "the feed is cut")
         assert f"events for the target {hook.name} are lost" in server.admin.refusal("status", "--check")
         wait_until(lambda: passes(server, "--check=cluster"), "a restart may go on")
+
+
+def test_a_gap_in_a_journal_is_a_problem_before_and_after_the_journal_is_written(own_server):
+    own_server.extra += ["--feed-space", "64KiB"]
+    s3 = own_server.start().s3()
+    for bucket in ("journaled", "logs"):
+        s3.create_bucket(Bucket=bucket)
+    allow_logs(s3, "logs")
+    set_logging(own_server, "journaled", "logs", JOURNAL + HOURLY)
+    s3.delete_bucket_policy(Bucket="logs")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda number: s3.put_object(Bucket="journaled", Key=f"{number:01000}"), range(70)))
+    wait_until(lambda: "journal of journaled" in str(texts(own_server, "journal_incomplete")), "the feed is cut")
+    allow_logs(s3, "logs")
+    flush(own_server, "journaled")
+    wait_until(lambda: "lacks changes" in str(texts(own_server, "journal_incomplete")), "the gap is remembered")
 
 
 def test_the_output_begins_with_the_verdict_and_gives_advice_that_fits_a_server(own_server):

@@ -248,7 +248,7 @@ impl Facts {
             last_success: self.reports.iter().map(|report| report.last_success).min().flatten(),
             last_failure: failures.max_by_key(|failure| failure.at).cloned(),
             failed_buckets,
-            troubled_since: current().filter_map(|report| report.troubled_since).min(),
+            troubled_since: current().filter_map(|report| Some(report.troubled_since?.max(self.need.work_since))).min(),
             requested: self.orders.requested,
             served: match self.plan.runs_on {
                 RunsOn::EachStorageNode => {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::command::{JobOrder, OrderJob, ReportReplicator};
-use cairn_catalog::format::LIFECYCLE_FORMAT;
+use cairn_catalog::format::{LIFECYCLE_FORMAT, PROBLEMS_FORMAT};
 use cairn_catalog::query::ListJobReports;
 use cairn_metadata::Route;
 use cairn_runtime::sim::SimWorld;
@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use crate::limits::FAILED_BUCKETS_MAX;
 use crate::{
     Assignment, Inquiry, Job, JobError, JobState, JobStatus, Overview, Pass, Plan, Problem, ProblemSource, Runner,
-    RunsOn, Seat, deadline,
+    RunsOn, Scope, Seat, deadline,
 };
 
 const NAME: &str = "probe";
@@ -214,6 +214,30 @@ fn failures_are_listed_within_bounds_until_a_pass_is_free_of_them() {
         let status = probe.status_after(20).await;
         assert_eq!((status.state, status.failed_buckets.len()), (JobState::Waiting, 0));
         assert_eq!(status.last_failure.unwrap().message, "broken");
+    });
+}
+
+#[test]
+fn a_failed_bucket_is_a_problem_after_an_hour_even_if_the_worker_restarts() {
+    with_probe(RunsOn::OldestGateway, |probe| async move {
+        let client = &probe.cluster.client;
+        let map = client.shard_map(deadline(client)).await.unwrap();
+        client.raise_format(&map, PROBLEMS_FORMAT, deadline(client)).await.unwrap();
+        let scopes_after = async |seconds| {
+            let jobs = [probe.status_after(seconds).await];
+            let problems = probe.overview().problems(Some(&jobs), deadline(client)).await;
+            problems.iter().map(|problem| problem.scope).collect::<Vec<_>>()
+        };
+        probe.state.lock().bad_buckets = 1;
+        let first = probe.start(probe.gateway());
+        assert_eq!(scopes_after(3_000).await, [Scope::Notice]);
+        first.shutdown(Duration::from_secs(1)).await;
+        probe.start(probe.gateway());
+        assert_eq!(scopes_after(700).await, [Scope::Other]);
+        probe.state.lock().bad_buckets = 0;
+        assert_eq!(scopes_after(30).await, []);
+        probe.state.lock().bad_buckets = 1;
+        assert_eq!(scopes_after(30).await, [Scope::Notice]);
     });
 }
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::ReaderKind;
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_logs};
+use cairn_jobs::limits::PROBLEMS_PER_SOURCE_MAX;
+use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemKind, ProblemSource, RunsOn, buckets_with_logs};
 use cairn_metadata::MetadataError;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ConfigVersion};
@@ -102,7 +103,23 @@ impl JournalJob {
 impl ProblemSource for JournalJob {
     #[boxed]
     async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
-        Ok(inquiry.job_failures())
+        let mut problems = inquiry.job_failures();
+        if inquiry.job.is_none() || inquiry.is_unused() {
+            return Ok(problems);
+        }
+        // Once the journal has its line about the gap, the reader forgets the loss, and the process reports it instead.
+        let readers = self.logs.model().metadata().readers_of_kind(ReaderKind::Journal, None, inquiry.deadline).await?;
+        let cut: BTreeSet<BucketId> =
+            readers.iter().filter(|(_, reader)| reader.row.loss.is_some()).map(|(_, reader)| reader.bucket).collect();
+        for bucket in cut.into_iter().take(PROBLEMS_PER_SOURCE_MAX) {
+            let Some(source) = self.logs.load(bucket).await? else { continue };
+            let text = format!(
+                "the journal of {} has lost changes: its readers must begin again from a listing",
+                label(&source)
+            );
+            problems.push(Problem::new(ProblemKind::JournalIncomplete, text));
+        }
+        Ok(problems)
     }
 }
 
