@@ -210,12 +210,17 @@ groups:
           summary: "A journal lacks changes. The log of {{ $labels.instance }} names the bucket."
           runbook_url: docs/operate/runbooks.md#cairnjournalincomplete
 
+      # Before format 3 the gauge stays 0. The problem then covers the job's findings, and the counter those of reads.
       - alert: CairnTierLostObject
-        expr: increase(cairn_tier_lost_objects_total[1h]) > 0
+        expr: >-
+          max by (job) (
+            cairn_tier_lost_versions or cairn_problems{kind="tier_lost_object"}
+            or increase(cairn_tier_lost_objects_total[1h])
+          ) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A tier has lost an object. The log of {{ $labels.instance }} names the key."
+          summary: "A tier has lost an object. `cairn admin tier check` lists the keys."
           runbook_url: docs/operate/runbooks.md#cairntierlostobject
 
       - alert: CairnTierUnavailable

@@ -317,15 +317,22 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'cairn_tier_lost_objects_total{job="cairn-good",instance="a"}', values: '0x9'}
-      - {series: 'cairn_tier_lost_objects_total{job="cairn-bad",instance="a"}', values: '0 1x9'}
+      - {series: 'cairn_tier_lost_objects_total{job="cairn-read",instance="a"}', values: '0 1x9'}
+      - {series: 'cairn_tier_lost_objects_total{job="cairn-bad",instance="a"}', values: '0x9'}
+      - {series: 'cairn_tier_lost_versions{job="cairn-good",instance="a",tier="cold"}', values: '0x9'}
+      - {series: 'cairn_tier_lost_versions{job="cairn-bad",instance="a",tier="cold"}', values: '2x9'}
     alert_rule_test:
       - {alertname: CairnTierLostObject, eval_time: 0m, exp_alerts: []}
       - alertname: CairnTierLostObject
         eval_time: 3m
         exp_alerts:
-          - exp_labels: {job: cairn-bad, severity: critical, instance: a}
+          - exp_labels: {job: cairn-bad, severity: critical}
             exp_annotations:
-              summary: A tier has lost an object. The log of a names the key.
+              summary: A tier has lost an object. `cairn admin tier check` lists the keys.
+              runbook_url: docs/operate/runbooks.md#cairntierlostobject
+          - exp_labels: {job: cairn-read, severity: critical}
+            exp_annotations:
+              summary: A tier has lost an object. `cairn admin tier check` lists the keys.
               runbook_url: docs/operate/runbooks.md#cairntierlostobject
 
   - interval: 1m

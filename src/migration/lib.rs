@@ -19,12 +19,14 @@ mod job;
 pub mod limits;
 mod phases;
 pub mod plan;
+mod problems;
 mod progress;
 mod proof_error;
 pub mod settings;
 mod task;
 pub mod verify;
 mod walk;
+mod write_back;
 
 pub use job::MigrateJob;
 pub use proof_error::ProofError;

@@ -155,3 +155,7 @@ pub(crate) const LARGE_BODY_BYTES: u64 = cairn_types::MIB;
 
 /// Large bodies of one bucket that a replicator compares at once. Each one holds read buffers.
 pub(crate) const LARGE_BODIES_AT_ONCE: usize = 8;
+
+/// Migrations whose progress a status page reads, with two queries each. Of the others, the page reads those that the
+/// job has reported as failed.
+pub(crate) const EXAMINED_MIGRATIONS_MAX: usize = 32;

@@ -39,7 +39,7 @@ pub(super) fn sources(model: &Model, jobs: &[Arc<dyn Job>]) -> Vec<NamedSource> 
         }
         Reporter::Replication => Some(NamedSource {
             name: "replication",
-            source: Arc::new(ReplicationProblems(model.replication().clone())),
+            source: Arc::new(ReplicationProblems::new(model.replication().clone())),
         }),
         Reporter::Request => None,
     };

@@ -39,4 +39,4 @@ pub use read::{Download, Extent, ObjectName, is_plain_key};
 pub use remote::{Remote, RemoteKind, RemoteRow};
 pub use server::{ListingStyle, Server, ServerSettings};
 pub use store::{RemoteError, Remotes, StoredRemote};
-pub use write::Multipart;
+pub use write::{Multipart, WriteRight};

@@ -1,5 +1,6 @@
-//! Multipart uploads. A plain PUT or DELETE is one [`Call`].
+//! Multipart uploads, and the trial of the right to write. A plain PUT or DELETE is one [`Call`].
 
+use bytes::Bytes;
 use cairn_runtime::boxed;
 use http::Method;
 use quick_xml::escape::partial_escape;
@@ -9,6 +10,20 @@ use crate::call::{Call, Payload};
 use crate::error::CallError;
 use crate::head::header_text;
 
+/// The `Content-MD5` of an empty body.
+const EMPTY_MD5: &str = "1B2M2Y8AsgTpgAmY7PhCfg==";
+
+/// The result of [`RemoteBucket::try_write`].
+#[derive(Debug)]
+pub enum WriteRight {
+    Granted,
+    Denied(CallError),
+    /// The server is down, or its answer says nothing about the right.
+    Unknown(CallError),
+    /// The server has stored the object in spite of its wrong digest, and the delete has failed.
+    LeftObject(CallError),
+}
+
 /// An open multipart upload. Its parts can be sent at once.
 pub struct Multipart<'a> {
     bucket: &'a RemoteBucket,
@@ -17,6 +32,22 @@ pub struct Multipart<'a> {
 }
 
 impl RemoteBucket {
+    /// Tries whether a PUT is allowed, without storing anything. The PUT has a wrong `Content-MD5`, and a server checks
+    /// the right before it reads the body. `key` must be unused, because a lax server stores the object.
+    #[boxed]
+    pub async fn try_write(&self, key: &str) -> WriteRight {
+        let body = Payload::Whole(Bytes::from_static(b"cairn"));
+        match self.send(&Call::new(Method::PUT, key).header("content-md5", EMPTY_MD5).body(body)).await {
+            Err(error) if error.has_code("BadDigest") || error.has_code("InvalidDigest") => WriteRight::Granted,
+            Err(error) if [401, 403, 405].iter().any(|status| error.has_status(*status)) => WriteRight::Denied(error),
+            Err(error) => WriteRight::Unknown(error),
+            Ok(stored) => {
+                let delete = Call::new(Method::DELETE, key).version(header_text(stored.headers(), "x-amz-version-id"));
+                self.send(&delete).await.map_or_else(WriteRight::LeftObject, |_| WriteRight::Granted)
+            }
+        }
+    }
+
     /// Begins an upload. `creation` is a call with the key and the headers of the new object.
     pub async fn begin<'a>(&'a self, creation: Call<'a>) -> Result<Multipart<'a>, CallError> {
         let call = Call { method: Method::POST, ..creation }.query("uploads", "");

@@ -270,3 +270,12 @@ pub const REMOTE_LISTED_PAGES_MAX: usize = 8;
 pub const REMOTE_REPAIRS_WAITING_MAX: u64 = 10_000;
 /// Longest wait of `verify --repair` for the replicators, in one step.
 pub const REMOTE_REPAIR_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(15);
+
+/// Routes with signs of trouble that one status page examines, the worst first. Each costs about ten queries.
+pub(crate) const TROUBLED_ROUTES_MAX: usize = 24;
+/// Further routes whose destinations one status page asks. Each costs a call to another server.
+pub(crate) const QUIET_ROUTES_MAX: usize = 8;
+/// Time for which a gateway believes a destination that had no trouble. Providers charge for each call.
+pub(crate) const QUIET_ROUTE_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
+/// Longest wait of the status page for a destination. The page allows 2.5 s for all problems of replication.
+pub(crate) const PROBLEM_CALL_WAIT_MAX: std::time::Duration = std::time::Duration::from_millis(1_500);

@@ -164,7 +164,33 @@ pub async fn route_status(
     source: &LocalBucket,
     route: &ReplicationRoute,
 ) -> Result<RouteStatus, MetadataError> {
-    let (client, deadline, bucket) = (replication.metadata(), deadline(replication), source.view.id);
+    let mut facts = stored_facts(replication, source.view.id, route).await?;
+    // No replicator polls a remote, so only a call tells whether a failing remote is unreachable.
+    let state = facts.status().state;
+    let is_remote = route.remote().is_some();
+    if matches!(state, RouteState::InStep | RouteState::Differs) || (is_remote && state == RouteState::Failing) {
+        facts.ask_destination(replication, route, STATUS_CALL_WAIT_MAX).await?;
+    }
+    Ok(facts.status())
+}
+
+/// Does the same as [`route_status`] without a call to the destination.
+#[boxed]
+pub async fn stored_route_status(
+    replication: &Replication,
+    source: BucketId,
+    route: &ReplicationRoute,
+) -> Result<RouteStatus, MetadataError> {
+    Ok(stored_facts(replication, source, route).await?.status())
+}
+
+/// Reads all that this cluster's metadata says about a route.
+pub(crate) async fn stored_facts(
+    replication: &Replication,
+    bucket: BucketId,
+    route: &ReplicationRoute,
+) -> Result<Facts, MetadataError> {
+    let (client, deadline) = (replication.metadata(), deadline(replication));
     let mut shares = Vec::new();
     for (shard, reader) in client.readers_of(bucket, deadline).await? {
         if reader.id == route.reader {
@@ -188,24 +214,7 @@ pub async fn route_status(
     let routes = reports.into_iter().flat_map(|report| report.routes);
     let reports = routes.filter(|report| report.bucket == bucket && report.reader == route.reader).collect();
     let wall = replication.context.clock.wall();
-    let mut facts = Facts { is_paused: route.paused, shares, roster, reports, region_problem, present: None, wall };
-    // No replicator polls a remote, so only a call tells whether a failing remote is unreachable.
-    let state = facts.status().state;
-    if matches!(state, RouteState::InStep | RouteState::Differs) || (is_remote && state == RouteState::Failing) {
-        let (address, source) = (&route.destination, client.recovery_mark(deadline).await?);
-        let calls =
-            futures::future::try_join(replication.destination_mark(address), replication.destination_id(address));
-        let answer = replication.context.clock.within(STATUS_CALL_WAIT_MAX, calls).await;
-        match answer.unwrap_or(Err(SiteError::Link(LinkError::TimedOut))) {
-            Ok((destination, found)) => {
-                let marks = RecoveryMarks { source, destination };
-                facts.present = Some(Present { marks, destination: found });
-            }
-            Err(SiteError::Link(_)) if is_remote => facts.region_problem = Some("the remote does not answer".into()),
-            Err(error) => facts.region_problem = Some(error.to_string()),
-        }
-    }
-    Ok(facts.status())
+    Ok(Facts { is_paused: route.paused, shares, roster, reports, region_problem, present: None, wall })
 }
 
 /// Returns the first set-aside rows of a reader.
@@ -228,7 +237,7 @@ fn deadline(replication: &Replication) -> Instant {
 
 /// All that is known about one route.
 #[derive(Default)]
-struct Facts {
+pub(crate) struct Facts {
     is_paused: bool,
     shares: Vec<Share>,
     roster: ReplicatorRoster,
@@ -256,7 +265,51 @@ struct Share {
 }
 
 impl Facts {
-    fn status(&self) -> RouteStatus {
+    /// Asks the destination whether it exists, and whether it was recovered or created again.
+    pub(crate) async fn ask_destination(
+        &mut self,
+        replication: &Replication,
+        route: &ReplicationRoute,
+        wait_max: Duration,
+    ) -> Result<(), MetadataError> {
+        let address = &route.destination;
+        let source = replication.metadata().recovery_mark(deadline(replication)).await?;
+        let calls =
+            futures::future::try_join(replication.destination_mark(address), replication.destination_id(address));
+        let answer = replication.context.clock.within(wait_max, calls).await;
+        match answer.unwrap_or(Err(SiteError::Link(LinkError::TimedOut))) {
+            Ok((destination, found)) => {
+                let marks = RecoveryMarks { source, destination };
+                self.present = Some(Present { marks, destination: found });
+            }
+            Err(SiteError::Link(_)) if route.remote().is_some() => {
+                self.region_problem = Some("the remote does not answer".into());
+            }
+            Err(error) => self.region_problem = Some(error.to_string()),
+        }
+        Ok(())
+    }
+
+    /// Returns why the destination stays incomplete until somebody acts. The state can hide this: the route of a busy
+    /// bucket is always catching up.
+    pub(crate) fn lasting_difference(&self) -> Option<String> {
+        let failed: u64 = self.shares.iter().map(|share| share.reader.row.failed).sum();
+        if self.present.is_some_and(|present| present.destination.is_none()) {
+            Some("the destination bucket does not exist".into())
+        } else if failed > 0 {
+            Some(self.explain_refusals(failed))
+        } else {
+            self.explain_difference()
+        }
+    }
+
+    /// Returns the age of a rule whose gap is open. A gap has no date, and may cover any change since the rule began.
+    pub(crate) fn gap_age(&self) -> Duration {
+        let rows = self.shares.iter().map(|share| &share.reader.row).filter(|row| row.gap.is_some());
+        rows.map(|row| self.wall.since(row.added)).max().unwrap_or_default()
+    }
+
+    pub(crate) fn status(&self) -> RouteStatus {
         let mut left = Undelivered::default();
         self.shares.iter().for_each(|share| left.add(&share.reader, &share.set_aside));
         let versions_per_second = self

@@ -1,5 +1,6 @@
 //! The ways in which a call to a tier fails.
 
+use cairn_catalog::rows::TierLossKind;
 use cairn_metadata::MetadataError;
 use cairn_types::{ErrorKind, HasKind};
 
@@ -27,9 +28,18 @@ pub enum TierError {
 }
 
 impl TierError {
+    /// Returns how the object is lost. A tier that is down or refuses a call has lost nothing.
+    pub(crate) fn loss(&self) -> Option<TierLossKind> {
+        match self {
+            Self::Missing { .. } => Some(TierLossKind::Missing),
+            Self::Damaged { .. } => Some(TierLossKind::Damaged),
+            Self::Unknown(_) | Self::Unavailable { .. } | Self::Busy(_) | Self::Source(_) | Self::Metadata(_) => None,
+        }
+    }
+
     /// Tells the operator if the error means that the bytes of a version are lost. `version` names bucket and key.
     pub fn raise_alarm(&self, version: &str) {
-        if matches!(self, Self::Missing { .. } | Self::Damaged { .. }) {
+        if self.loss().is_some() {
             metrics::counter!("cairn_tier_lost_objects_total").increment(1);
             tracing::error!(version, error = %self, "a tier has lost the bytes of a version");
         }

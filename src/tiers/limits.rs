@@ -82,3 +82,15 @@ pub(crate) const AUDIT_RETRY_PAUSE: Duration = Duration::from_secs(3_600);
 
 /// A step of `check-restore` or `tier check` takes no further objects once it has lasted this long.
 pub(crate) const CHECK_STEP_TIME: Duration = Duration::from_secs(60);
+
+/// Time between two calls that ask whether a tier answers. Providers charge for each call.
+pub(crate) const REACH_PAUSE: Duration = Duration::from_secs(60);
+
+/// Longest time for which a failed read waits until its loss is stored. The storing goes on afterwards.
+pub(crate) const MARK_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Tasks of one process that store the losses which reads have found, for all tiers together.
+pub(crate) const MARKS_AT_ONCE: usize = 2 * CLIENT_READS_MAX;
+
+/// The same for the tasks that look for a mark after a successful read. A further read leaves its mark as it is.
+pub(crate) const RECHECKS_AT_ONCE: usize = 32;

@@ -176,8 +176,9 @@ fn list(tiers: &[TierInfo]) -> String {
                 format!("{}/s", cairn_config::size_text(tier.bytes_per_second))
             },
             format!("{}/{}", tier.url, tier.bucket),
+            tier.lost.to_string(),
         ]
     };
-    let titles = ["NAME", "STATE", "ARCHIVE", "CLASSES", "VERSIONS", "SIZE", "UNUSED", "BANDWIDTH", "BUCKET"];
+    let titles = ["NAME", "STATE", "ARCHIVE", "CLASSES", "VERSIONS", "SIZE", "UNUSED", "BANDWIDTH", "BUCKET", "LOST"];
     table(titles, &tiers.iter().map(row).collect::<Vec<_>>())
 }

@@ -133,12 +133,23 @@ fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> 
             line.bucket
         );
     }
-    let list = with_warnings(wait::for_verdict(client, list)?);
+    let mut list = wait::for_verdict(client, list)?;
+    let is_written_back = match list.migrations.first_mut() {
+        Some(line) if line.state == MigrationState::Finished => wait::for_write_back(client, line)?,
+        _ => true,
+    };
+    let list = with_warnings(list);
     let line = list.migrations.first().context("the answer lacks the migration")?;
     let proof = line.proof.as_ref().map(|proof| format!("{}\n", verify::text(proof))).unwrap_or_default();
     output.print(&list, |list| proof + &status::text(list))?;
     match (line.state, &line.proof) {
-        (MigrationState::Finished, _) => Ok(()),
+        (MigrationState::Finished, _) if is_written_back => Ok(()),
+        (MigrationState::Finished, _) => bail!(
+            "the migration is finished, but changes in {0} have not been written back, so clients cannot return to \
+             {1}. `cairn admin replication status {0}` says why. Mend that or disable the rule, and repeat `finish`",
+            line.bucket,
+            line.source
+        ),
         (state, None) => bail!("the migration is {} and was not finished", status::state_word(state)),
         (_, Some(_)) => bail!("the sides differ, so the migration goes on: mend the findings, or use --force"),
     }

@@ -21,7 +21,10 @@ pub(super) fn state_word(state: MigrationState) -> String {
 
 /// Returns one line for a command that waits.
 pub(super) fn brief(line: &MigrationLine) -> String {
-    let end = line.problem.clone().unwrap_or_else(|| format!("time left: {}", time_left(line)));
+    let end = line.problem.clone().unwrap_or_else(|| match &line.write_back_status {
+        Some(status) if line.state.has_ended() => format!("changes to write back: {}", status.lag_versions),
+        _ => format!("time left: {}", time_left(line)),
+    });
     printable(&format!("{}: {}, {}; {end}", line.bucket, state_word(line.state), progress(line)))
 }
 
@@ -55,6 +58,7 @@ fn details(line: &MigrationLine) -> String {
         ("options", Some(line.options.join(" ")).filter(|options| !options.is_empty())),
         ("state", Some(state_word(line.state))),
         ("problem", line.problem.clone()),
+        ("to write back", line.write_back_status.as_ref().and_then(|status| counted(status.lag_versions, "changes"))),
         ("progress", Some(progress(line))),
         ("warning", (line.total_versions == Some(0)).then(|| NOTHING_SELECTED.to_owned())),
         ("rate", is_in_pass(line).then(|| rate(line))),

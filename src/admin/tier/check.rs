@@ -19,7 +19,8 @@ use super::{Edit, about};
 #[serde(deny_unknown_fields)]
 pub struct CheckTier {
     pub name: String,
-    /// Whether to read every byte. Otherwise the step compares the tier's listing.
+    /// Whether to read every byte. Otherwise the step compares the tier's listing, and reads only the objects that
+    /// are marked as lost.
     #[serde(default)]
     pub read: bool,
     /// `next` of the previous step.
@@ -118,8 +119,21 @@ async fn is_stored_here(by: &Administrator, row: &TierRow, object: String) -> Re
 /// Tries a listing, and a read if the tier has objects.
 pub(super) async fn require_readable(by: &Administrator, row: &TierRow) -> Result<(), AdminError> {
     let tier = by.model.tier_store().candidate(row.clone());
-    by.model.tier_mover().verify(&tier, None, VerifyDepth::Names).await.map_err(|error| failed(&error))?;
+    by.model.tier_mover().verify(&tier, None, VerifyDepth::Candidate).await.map_err(|error| failed(&error))?;
     Ok(())
+}
+
+/// Marks the versions whose objects the tier's bucket lacks.
+pub(super) async fn mark_losses(by: &Administrator, row: TierRow) -> Result<(), AdminError> {
+    let tier = by.model.tier_store().candidate(row);
+    let mut after = None;
+    loop {
+        let step = by.model.tier_mover().verify(&tier, after, VerifyDepth::Names).await;
+        after = step.map_err(|error| failed(&error))?.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
 }
 
 /// Fails if the bucket of `row` lacks the objects of more than `losses_max` versions.
@@ -128,7 +142,7 @@ pub(super) async fn require_objects(by: &Administrator, row: &TierRow, losses_ma
     let (mut after, mut losses) = (None, 0);
     loop {
         let step =
-            by.model.tier_mover().verify(&tier, after, VerifyDepth::Names).await.map_err(|error| failed(&error))?;
+            by.model.tier_mover().verify(&tier, after, VerifyDepth::Candidate).await.map_err(|error| failed(&error))?;
         losses += step.lost.len() as u64;
         if let Some(lost) = step.lost.first().filter(|_| losses > losses_max) {
             return Err(AdminError::Refused(format!(

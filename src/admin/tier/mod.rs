@@ -18,7 +18,7 @@ use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 pub use self::check::{CheckTier, LostOnTier, TierChecked};
-use self::check::{probed, require_objects, require_readable};
+use self::check::{mark_losses, probed, require_objects, require_readable};
 pub use self::settings::{TierKey, TierSettings};
 pub(crate) use self::settings::{is_word, origin};
 use super::redundancy::deadline;
@@ -48,6 +48,9 @@ pub struct TierInfo {
     pub moving: u64,
     /// Number of unused objects that wait for their deletion.
     pub unused: u64,
+    /// Those of `versions` whose objects were found missing or damaged. Always 0 before format 3.
+    #[serde(default)]
+    pub lost: u64,
 }
 
 /// Needs the settings `url`, `bucket` and `key`. Tries a write, a read and a delete first.
@@ -153,7 +156,8 @@ impl Perform for SetTier {
                 row = probed(by, row).await?;
             }
         }
-        if !row.has_location_of(&edit.row) {
+        let is_moved = !row.has_location_of(&edit.row);
+        if is_moved {
             edit.close_if(async {
                 abandon_moves(by, &row.name).await?;
                 require_objects(by, &row, self.lose).await
@@ -161,6 +165,10 @@ impl Perform for SetTier {
             .await?;
         }
         edit.store(row).await?;
+        if is_moved && self.lose > 0 {
+            let marked = Box::pin(mark_losses(by, edit.row.clone())).await;
+            marked.map_err(|error| error.after(format!("{} has its new location", about(&self.name))))?;
+        }
         describe(by, edit.row).await
     }
 }
@@ -323,6 +331,7 @@ async fn describe(by: &Administrator, row: TierRow) -> Result<TierInfo, AdminErr
         bytes: counts.bytes,
         moving: counts.intents,
         unused: counts.garbage,
+        lost: counts.lost,
     })
 }
 

@@ -2,17 +2,18 @@
 //!
 //! # Invariants
 //! An object is in a used state exactly while one version names it. Only a `Deletable` object is deleted from its tier,
-//! and that state is final. The rows belong to the shard, so they outlive their bucket.
+//! and that state is final. The rows belong to the shard, so they outlive their bucket. The mark of a loss stays
+//! through restores and renames, and goes when the object becomes unused.
 
 use cairn_types::{BucketId, ObjectKey, UnixMillis, VersionOrder};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
-use crate::command::{AdvanceTierObject, TierStep};
+use crate::command::{AdvanceTierObject, NoteTierLoss, TierFinding, TierStep};
 use crate::keys::{tier_object_key, tier_queue_key};
 use crate::limits::TIER_KEY_NAME_BYTES_MAX;
 use crate::reply::Refusal;
-use crate::rows::{TierCounts, TierObject, TierObjectRow, TierObjectState, TierPlace};
+use crate::rows::{TierCounts, TierLoss, TierObject, TierObjectRow, TierObjectState, TierPlace};
 use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Takes one step with an object that no version uses.
@@ -32,6 +33,19 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
     let row = before.unwrap_or_else(|| TierObjectRow { object: command.object.clone(), ..TierObjectRow::default() });
     let after = state.map(|state| TierObjectRow { state, time: draft.now, ..row });
     Ok(replace(draft, &command.object, after)?)
+}
+
+/// Sets or removes the mark of a loss. An object that no version uses gets no mark.
+pub(super) fn note_loss<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteTierLoss) -> Result<(), Halt> {
+    let Some(row) = find(draft, &command.object)?.filter(|row| row.state.is_used()) else {
+        return refuse(Refusal::SourceChanged);
+    };
+    let loss = match command.finding {
+        TierFinding::Lost(kind) => Some(TierLoss { kind, noted: draft.index }),
+        TierFinding::Whole(noted) if row.loss.is_none_or(|loss| loss.noted == noted) => None,
+        TierFinding::Whole(_) => return refuse(Refusal::SourceChanged),
+    };
+    Ok(replace(draft, &command.object, Some(TierObjectRow { loss, ..row }))?)
 }
 
 /// Reads the row of an object that a command names.
@@ -57,7 +71,10 @@ pub(super) fn mark_used<S: CatalogRead>(
         Some(_) => (TierObjectState::Wanted, draft.now),
     };
     let (object, key) = (place.object.clone(), key.clone());
-    replace(draft, &place.object, Some(TierObjectRow { object, state, time, bucket, key, order, ..Default::default() }))
+    let before = draft.get::<TierObjectRow>(&tier_object_key(draft.shard.shard, &object.tier, object.id))?;
+    let loss = before.and_then(|row| row.loss);
+    let row = TierObjectRow { object, state, time, bucket, key, order, loss, ..Default::default() };
+    replace(draft, &place.object, Some(row))
 }
 
 /// Records that the version of an object has been removed, or has other bytes from now on.

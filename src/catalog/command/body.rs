@@ -30,8 +30,8 @@ use super::region::{PutRegionDocument, ReportReplicator};
 use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
 use super::tier_list::{DeleteTier, PutTier};
 use super::tiered::{
-    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, RecallVersion, RestoreVersion,
-    SwitchToTier,
+    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, NoteTierLoss, RecallVersion,
+    RestoreVersion, SwitchToTier,
 };
 use crate::reply::{
     Acted, Arrived, BucketChanged, Completed, Deleted, ImportOutcome, PartPublished, Published, Restoring, Stepped,
@@ -356,6 +356,11 @@ commands! {
             shard: Data, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: tier_copy::drop_copy;
+
+        185 => NoteTierLoss(Box<NoteTierLoss>),
+            shard: Data, session: Optional, format: TIER_LOSSES_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_objects::note_loss;
 
         /// Creates the cluster.
         60 => InitCluster(Box<InitCluster>),

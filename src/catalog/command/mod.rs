@@ -72,8 +72,8 @@ pub use region::{PutRegionDocument, ReportReplicator};
 pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
 pub use tier_list::{DeleteTier, PutTier};
 pub use tiered::{
-    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, RecallVersion, RestoreVersion,
-    SwitchToTier, TierStep, TierSwitch,
+    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, NoteTierLoss, RecallVersion,
+    RestoreVersion, SwitchToTier, TierFinding, TierStep, TierSwitch,
 };
 pub use typed::{
     ClearDegraded, FinishRestore, MarkDegraded, Noop, RaiseFormat, RequireRelease, SetRange, SetRegionNumber, StandIn,

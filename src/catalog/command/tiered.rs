@@ -2,10 +2,10 @@
 
 use cairn_types::record::{record, record_choice};
 use cairn_types::s3::StorageClass;
-use cairn_types::{TierObjectId, VersionOrder};
+use cairn_types::{LogIndex, TierObjectId, VersionOrder};
 
 use super::{Body, Decision, KeyScope};
-use crate::rows::{BodyPlace, TierObject};
+use crate::rows::{BodyPlace, TierLossKind, TierObject};
 
 record! {
     /// Notes the intent to upload an object, so that the object is deleted if the move never ends.
@@ -65,6 +65,23 @@ record! {
     pub struct AdvanceTierObject {
         1 => pub object: TierObject,
         2 => pub step: TierStep,
+    }
+}
+
+record_choice! {
+    /// The result of a read from a tier.
+    pub enum TierFinding {
+        1 => Lost(TierLossKind),
+        /// Every byte is right. The value is `TierLoss::noted` from before the read, so a later report still holds.
+        2 => Whole(LogIndex),
+    }
+}
+
+record! {
+    /// Marks the object of a version as lost, or removes the mark. Safe to repeat.
+    pub struct NoteTierLoss {
+        1 => pub object: TierObject,
+        2 => pub finding: TierFinding,
     }
 }
 

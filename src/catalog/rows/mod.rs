@@ -80,7 +80,7 @@ pub use shard::{DigestRow, FormatRow, RangeRow, ReleaseInfo, ShardRow};
 pub use share::{ShareRow, ShareState, Usage};
 pub use subscriber::{Hold, Loss, ReaderKind, Subscriber};
 pub use tier_list::{TierList, TierRow, TierState};
-pub use tiered::{TierCounts, TierObject, TierObjectRow, TierObjectState, TierPlace};
+pub use tiered::{TierCounts, TierLoss, TierLossKind, TierObject, TierObjectRow, TierObjectState, TierPlace};
 pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadOrigin, UploadRow, UploadState};
 pub use version::{
     BodyFacts, BodyPlace, InlinePlace, ObjectLock, ObjectMeta, ReservedIdRow, RestoreState, RunPlace, RunPlaces,

@@ -1,7 +1,7 @@
 //! Versions whose bytes are on a tier, and a shard's records of its objects there.
 
 use cairn_types::record::{record, record_enum};
-use cairn_types::{BucketId, ObjectKey, SessionId, TierObjectId, UnixMillis, VersionOrder};
+use cairn_types::{BucketId, LogIndex, ObjectKey, SessionId, TierObjectId, UnixMillis, VersionOrder};
 
 use super::version::{RestoreState, RunPlaces, UploadPlace};
 
@@ -75,6 +75,25 @@ impl TierObjectState {
     }
 }
 
+record_enum! {
+    pub enum TierLossKind {
+        /// The tier says that it has no such object.
+        1 => Missing,
+        /// The object is changed or cut short.
+        2 => Damaged,
+    }
+}
+
+record! {
+    /// Marks an object that a version needs, and that its tier has lost.
+    #[derive(Copy, Eq)]
+    pub struct TierLoss without unknown {
+        1 => pub kind: TierLossKind,
+        /// Log index of the command that has last reported the loss. Never 0.
+        2 => pub noted: LogIndex,
+    }
+}
+
 record! {
     /// A shard's record of an object on a tier. The row is written before the upload, and removed after the deletion.
     #[derive(Eq)]
@@ -89,6 +108,8 @@ record! {
         6 => pub order: VersionOrder,
         /// The session that uploads the object.
         7 => pub session: SessionId,
+        /// Set only while a version uses the object, and never before format 3.
+        8 => pub loss: Option<TierLoss>,
     }
 }
 
@@ -103,6 +124,8 @@ record! {
         3 => pub intents: u64,
         /// Unused objects that wait for their deletion.
         4 => pub garbage: u64,
+        /// Those of `versions` whose objects are marked as lost.
+        5 => pub lost: u64,
     }
 }
 
@@ -113,7 +136,7 @@ impl TierCounts {
             TierObjectState::Intent => Self { intents: 1, ..Self::default() },
             TierObjectState::Kept | TierObjectState::Deletable => Self { garbage: 1, ..Self::default() },
             TierObjectState::Used | TierObjectState::Wanted | TierObjectState::Restored | TierObjectState::Recalled => {
-                Self { versions: 1, bytes: row.object.length, ..Self::default() }
+                Self { versions: 1, bytes: row.object.length, lost: row.loss.is_some().into(), ..Self::default() }
             }
         }
     }
@@ -127,6 +150,7 @@ impl TierCounts {
         self.bytes = self.bytes.saturating_add(other.bytes);
         self.intents += other.intents;
         self.garbage += other.garbage;
+        self.lost += other.lost;
     }
 
     /// Returns `None` if a count would fall below zero.
@@ -135,6 +159,7 @@ impl TierCounts {
         self.bytes = self.bytes.checked_sub(other.bytes)?;
         self.intents = self.intents.checked_sub(other.intents)?;
         self.garbage = self.garbage.checked_sub(other.garbage)?;
+        self.lost = self.lost.checked_sub(other.lost)?;
         Some(())
     }
 }

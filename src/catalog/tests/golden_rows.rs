@@ -848,6 +848,10 @@ fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
     golden.row("tier queue", tier_queue_key(shard, "cold", state, time, id), row);
     let counts = TierCounts { versions: 1, bytes: 2, intents: 3, garbage: 4, ..TierCounts::default() };
     golden.row("tier counts", tier_counts_key(shard, "cold"), counts);
+    let loss = Some(TierLoss { kind: TierLossKind::Damaged, noted: LogIndex(7) });
+    let lost = TierObjectRow { loss, ..TierObjectRow::default() };
+    golden.row("tier counts with a loss", tier_counts_key(shard, "cold"), TierCounts::of(&lost));
+    golden.row("lost tier object", tier_object_key(shard, "cold", id), lost);
 }
 
 fn replica_defaults(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {

@@ -24,6 +24,7 @@ use crate::buckets::{create, name_of};
 use crate::limits::BUCKETS_AT_ONCE;
 use crate::phases::{Attached, rules_of};
 use crate::settings::{self, SourceSettings};
+use crate::write_back;
 
 /// A repeat with the same options completes an interrupted start, and otherwise changes only the limits.
 #[derive(Serialize, Deserialize)]
@@ -44,6 +45,8 @@ pub struct StartMigration {
 struct Checked {
     chosen: Chosen,
     settings: SourceSettings,
+    /// Says why the right to write at the source is still in doubt.
+    doubt: Option<String>,
 }
 
 impl Perform for StartMigration {
@@ -188,7 +191,8 @@ async fn check(by: &Administrator, chosen: Chosen) -> Result<Checked, AdminError
     if let Some(obstacle) = settings::preview(model, bucket, migration, &settings).await?.obstacle() {
         return Err(refused(&obstacle));
     }
-    Ok(Checked { chosen, settings })
+    let doubt = write_back::try_right(model, migration).await?;
+    Ok(Checked { chosen, settings, doubt })
 }
 
 fn is_alike(one: &Migration, other: &Migration) -> bool {
@@ -243,7 +247,7 @@ fn has_other_write_back(bucket: &Bucket, new: &Migration) -> bool {
 
 #[boxed]
 async fn start(model: &Model, checked: Checked, limits: Limits) -> Result<(MigrationLine, Vec<String>), AdminError> {
-    let Checked { chosen: Chosen { name, owner, migration, earlier, .. }, settings } = checked;
+    let Checked { chosen: Chosen { name, owner, migration, earlier, .. }, settings, doubt } = checked;
     let bucket = create(model, &name, &owner).await?;
     if let Some(obstacle) = obstacle_in(model, &bucket, &migration) {
         return Err(AdminError::Refused(obstacle));
@@ -269,5 +273,6 @@ async fn start(model: &Model, checked: Checked, limits: Limits) -> Result<(Migra
         let cancelled = earlier.filter(|earlier| earlier.ending == Some(Ending::Cancelled)).and_then(|old| old.ended);
         notes.extend(cancelled.map(|at| format!("keys that clients have deleted since the cancel at {at} come back")));
     }
-    Ok((MigrationLine::of(&attached, &attached.ledger().read().await?), notes))
+    notes.extend(doubt);
+    Ok((MigrationLine::read(&attached, &attached.ledger().read().await?).await?, notes))
 }

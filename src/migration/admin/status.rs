@@ -13,6 +13,7 @@ use cairn_metadata::MetadataError;
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_model::buckets::{Bucket, ENDED_MIGRATION_DOCUMENT, Ending, Migration, Phase, QualifiedName};
+use cairn_replication::status::RouteStatus;
 use cairn_runtime::boxed;
 use cairn_text::output::printable;
 use cairn_types::{BucketId, UnixMillis};
@@ -24,6 +25,7 @@ use crate::limits::{BUCKETS_AT_ONCE, BYTES_PER_WORK};
 use crate::phases::Attached;
 use crate::progress::Progress;
 use crate::verify::Summary;
+use crate::write_back;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -67,12 +69,15 @@ pub struct MigrationLine {
     pub prefix: String,
     pub source: String,
     pub state: MigrationState,
-    /// The reason why the migration does not advance.
+    /// The reason why the migration or its write-back does not advance.
     pub problem: Option<String>,
     pub started: String,
     pub ended: Option<String>,
     /// Whether a rule sends the changes of clients to the source now.
     pub write_back: bool,
+    /// The state of that rule, as the replicators last saw it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_back_status: Option<RouteStatus>,
     /// The flags of `start`, without the limits.
     pub options: Vec<String>,
     /// Number of the newest pass.
@@ -160,7 +165,7 @@ async fn line_of(model: &Model, bucket: BucketId) -> Result<Option<MigrationLine
         progress = again.ledger().read().await?;
         attached = again;
     }
-    Ok(Some(MigrationLine::of(&attached, &progress)))
+    MigrationLine::read(&attached, &progress).await.map(Some)
 }
 
 /// Finds the migration of a bucket, or else its last one.
@@ -207,7 +212,7 @@ impl MigrationList {
     }
 
     pub(super) async fn of(by: &Administrator, attached: &Attached, progress: &Progress) -> Result<Self, AdminError> {
-        Self { migrations: vec![MigrationLine::of(attached, progress)], notes: Vec::new() }.completed(by).await
+        Self { migrations: vec![MigrationLine::read(attached, progress).await?], notes: Vec::new() }.completed(by).await
     }
 
     /// Sorts the lines, and adds the problem that no process runs the job.
@@ -259,7 +264,16 @@ impl MigrationState {
 }
 
 impl MigrationLine {
-    pub(super) fn of(attached: &Attached, progress: &Progress) -> Self {
+    #[boxed]
+    pub(super) async fn read(attached: &Attached, progress: &Progress) -> Result<Self, MetadataError> {
+        let write_back_status = write_back::status(attached).await?;
+        let line = Self::of(attached, progress);
+        let trouble = write_back_status.as_ref().and_then(|status| write_back::trouble(status, &line.bucket));
+        let problem = line.problem.clone().into_iter().chain(trouble).reduce(|own, other| format!("{own}; {other}"));
+        Ok(Self { problem, write_back_status, ..line })
+    }
+
+    fn of(attached: &Attached, progress: &Progress) -> Self {
         let (migration, control, bucket) = (&attached.migration, &progress.control, attached.name());
         let (state, copied, done) = (MigrationState::of(attached, control), progress.copied(), progress.walked());
         // The source can have grown since it was counted.
@@ -282,6 +296,7 @@ impl MigrationLine {
             started: migration.started.to_string(),
             ended: migration.ended.map(|at| at.to_string()),
             write_back: attached.writes_back(),
+            write_back_status: None,
             options: options_of(migration),
             pass: control.pass.number,
             complete_pass: control.complete_pass,

@@ -55,7 +55,7 @@ impl MigrateJob {
 impl ProblemSource for MigrateJob {
     #[boxed]
     async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
-        Ok(inquiry.job_failures())
+        crate::problems::problems(&self.model, inquiry).await
     }
 }
 

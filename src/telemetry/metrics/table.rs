@@ -243,6 +243,11 @@ pub(super) const SECTIONS: &[Section] = &[
             counter("cairn_tier_received_bytes_total", &[], "Bytes that were read from tiers."),
             counter("cairn_tier_failed_calls_total", &[], "Calls that a tier has refused or left unanswered."),
             counter("cairn_tier_lost_objects_total", &[], "Reads and checks that found an object missing or damaged."),
+            gauge(
+                "cairn_tier_lost_versions",
+                &["tier"],
+                "Versions whose objects one tier has lost, as of the previous scrape. Only from gateways, and from format 3 on.",
+            ),
         ],
     },
     Section {

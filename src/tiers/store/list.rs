@@ -66,6 +66,10 @@ impl TierStore {
         Self(Arc::new(Shared { parts: Arc::new(parts), has_format: AtomicBool::new(false), cache: Mutex::default() }))
     }
 
+    pub(crate) fn parts(&self) -> &TierStoreParts {
+        &self.0.parts
+    }
+
     /// Returns a tier as it was at most [`TIER_LIST_AGE_MAX`] before this call.
     #[boxed]
     pub async fn get(&self, name: &str) -> Result<Arc<Tier>, TierError> {

@@ -60,6 +60,14 @@ impl Tier {
         self.seal(id).open_trailer(&tail).map_err(|_| self.damaged(id))
     }
 
+    /// Checks that the server answers and accepts the key, by asking for an object that never exists.
+    pub(crate) async fn reach(&self) -> Result<(), TierError> {
+        match self.label(TierObjectId::default()).await {
+            Err(error) if error.loss().is_none() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns the next objects in ascending order, or nothing at the end.
     #[boxed]
     pub async fn list(&self, after: Option<TierObjectId>) -> Result<Vec<TierObjectId>, TierError> {

@@ -14,7 +14,7 @@ use std::fmt;
 use cairn_catalog::command::{AdoptTierObject, TierStep, TierSwitch};
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::query::{FindBucket, GetShard, ListTierObjects, LookupTarget};
-use cairn_catalog::rows::{TierObject, TierObjectRow, TierObjectState, TierState, VersionRow};
+use cairn_catalog::rows::{TierLossKind, TierObject, TierObjectRow, TierObjectState, TierState, VersionRow};
 use cairn_metadata::Route;
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
@@ -73,21 +73,57 @@ pub(super) struct Page {
     is_frozen: bool,
 }
 
+/// The lost versions that a comparison has found so far.
+#[derive(Default)]
+struct Losses {
+    count: usize,
+    first: Option<String>,
+}
+
 impl TierWork<'_> {
+    /// Reports a loss in place of any other failure, also if the comparison broke off later.
     pub(super) async fn audit(&self) -> Result<(), MoveError> {
-        let (mut after, mut failures, mut count, mut first) = (None, Failures::default(), 0, None);
+        let are_marked = self.mover.marks().are_stored().await?;
+        let mut losses = Losses::default();
+        let compared = self.compare(&mut losses).await;
+        match losses.first {
+            Some(first) if are_marked => Err(MoveError::LostAndMarked { count: losses.count, first }),
+            Some(first) => Err(MoveError::Lost { count: losses.count, first }),
+            None => compared,
+        }
+    }
+
+    async fn compare(&self, losses: &mut Losses) -> Result<(), MoveError> {
+        let mut after = None;
+        let mut failures = Failures::default();
         loop {
             let tier = self.mover.store.get(self.tier).await?;
             let mut page = self.mover.page(&tier, after).await?;
             self.mover.adopt_all(&tier, &mut page, &mut failures).await;
-            let lost = self.mover.find_lost(&tier, &page).await?;
-            (count, first) = (count + lost.len(), first.or_else(|| lost.first().map(LostVersion::to_string)));
+            for version in self.mover.find_lost(&tier, &page).await? {
+                losses.count += 1;
+                losses.first.get_or_insert_with(|| version.to_string());
+            }
+            self.recheck_returned(&tier, &page).await?;
             self.pass.count("objects compared", page.listed.len() as u64);
             after = page.end;
             if after.is_none() {
-                return first.map_or_else(|| failures.into_result(), |first| Err(MoveError::Lost { count, first }));
+                return failures.into_result();
             }
         }
+    }
+
+    /// Reads the objects that were missing and are listed again. Each loses its mark, or is marked as damaged.
+    async fn recheck_returned(&self, tier: &Tier, page: &Page) -> Result<(), MoveError> {
+        for row in &page.rows {
+            if row.loss.is_some_and(|loss| loss.kind == TierLossKind::Missing) && page.listed.contains(&row.object.id) {
+                match self.mover.marks().prove_whole(tier, row).await {
+                    Err(error) if error.loss().is_some() => self.mover.marks().set(row, &error).await?,
+                    read => read?,
+                }
+            }
+        }
+        Ok(())
     }
 }
 
@@ -255,7 +291,7 @@ impl Mover {
         Ok(())
     }
 
-    /// Returns the versions of a page whose objects are missing, and raises the alarm for each.
+    /// Returns the versions of a page whose objects are missing. Marks each, and raises the alarm.
     async fn find_lost(&self, tier: &Tier, page: &Page) -> Result<Vec<LostVersion>, MoveError> {
         let mut lost = Vec::new();
         for row in page.rows.iter().filter(|row| row.state.is_used() && !page.listed.contains(&row.object.id)) {
@@ -266,6 +302,7 @@ impl Mover {
             }
             if let Some(version) = self.user_of(row).await? {
                 error.raise_alarm(&version.to_string());
+                self.marks().set(row, &error).await?;
                 lost.push(version);
             }
         }

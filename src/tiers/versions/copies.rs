@@ -108,6 +108,7 @@ impl TierWork<'_> {
             // The version may have gone meanwhile, and its object with it. The next run looks again.
             let Ok(Some(version)) = self.mover.user_of(&row).await else { return Err(ObjectError::VersionChanged) };
             error.raise_alarm(&version.to_string());
+            self.mover.marks().set(&row, &error).await.map_err(ObjectError::Metadata)?;
             let message = format!("the restored copy of {version} stays: {error}");
             Err(ObjectError::Tiered(StreamError::Tier(TierFailure { kind: error.kind(), message })))
         };

@@ -20,8 +20,11 @@ pub enum MoveError {
         "the tier is closed, and has the bytes of unreadable versions: run `cairn admin tier set {0} --state open`"
     )]
     ClosedButNeeded(String),
+    /// The format has no marks yet, so the job's report is the only memory of the loss.
     #[error("the tier has lost {count} objects, among them {first}; the log names them all")]
     Lost { count: usize, first: String },
+    #[error("the objects of {count} versions are lost, among them {first}; `cairn admin tier check` names them all")]
+    LostAndMarked { count: usize, first: String },
 }
 
 impl MoveError {
@@ -37,7 +40,11 @@ impl MoveError {
                     | ObjectError::Metadata(MetadataError::Refused(Refusal::ActionRefused(_)))
             ),
             Self::Tier(TierError::Source(source)) => source.downcast_ref() == Some(&StreamError::VersionGone),
-            Self::Tier(_) | Self::NotOpen(_) | Self::ClosedButNeeded(_) | Self::Lost { .. } => false,
+            Self::Tier(_)
+            | Self::NotOpen(_)
+            | Self::ClosedButNeeded(_)
+            | Self::Lost { .. }
+            | Self::LostAndMarked { .. } => false,
         }
     }
 }
@@ -54,7 +61,7 @@ impl HasKind for MoveError {
             Self::Object(error) => error.kind(),
             Self::Tier(error) => error.kind(),
             Self::NotOpen(_) | Self::ClosedButNeeded(_) => ErrorKind::Unavailable,
-            Self::Lost { .. } => ErrorKind::Corrupt,
+            Self::Lost { .. } | Self::LostAndMarked { .. } => ErrorKind::Corrupt,
         }
     }
 }

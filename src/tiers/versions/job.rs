@@ -1,4 +1,4 @@
-//! The job `tiers`. It has five *chores* for each tier. Each chore has its own schedule and runs beside the others, so
+//! The job `tiers`. It has six *chores* for each tier. Each chore has its own schedule and runs beside the others, so
 //! a tier that hangs, or a recall that takes days, delays nothing else. The shards' queues are the job's only state.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,15 +7,17 @@ use std::time::Duration;
 use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, boxed};
-use cairn_types::BucketId;
+use cairn_types::{BucketId, ErrorKind, HasKind};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 
 use super::damaged::DamagedObjects;
+use super::error::MoveError;
 use super::mover::Mover;
+use super::problems::{TierProblems, is_unmarked_loss};
 use super::rows::TierWork;
-use crate::limits::{AUDIT_PAUSE, AUDIT_RETRY_PAUSE, CHORE_PAUSE, CHORE_RETRY_PAUSE, JOB_TICK};
+use crate::limits::{AUDIT_PAUSE, AUDIT_RETRY_PAUSE, CHORE_PAUSE, CHORE_RETRY_PAUSE, JOB_TICK, REACH_PAUSE};
 
 /// Makes and removes restored copies, recalls, deletes garbage, and compares each tier with the metadata.
 pub struct TierJob {
@@ -24,21 +26,24 @@ pub struct TierJob {
     damaged: DamagedObjects,
     /// The objects whose restored copies stay. A recall can take over such a copy, so it must not share their pause.
     damaged_with_copy: DamagedObjects,
+    problems: TierProblems,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Chore {
+pub(super) enum Chore {
     Restore,
     ExpireCopies,
     Recall,
     Garbage,
     Audit,
+    /// Finds an outage while the other chores have nothing to do.
+    Reach,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct TierChore {
-    tier: String,
-    chore: Chore,
+pub(super) struct TierChore {
+    pub(super) tier: String,
+    pub(super) chore: Chore,
 }
 
 struct LastRun {
@@ -49,12 +54,13 @@ struct LastRun {
 }
 
 impl Chore {
-    const ALL: [Self; 5] = [Self::Restore, Self::ExpireCopies, Self::Recall, Self::Garbage, Self::Audit];
+    const ALL: [Self; 6] = [Self::Restore, Self::ExpireCopies, Self::Recall, Self::Garbage, Self::Audit, Self::Reach];
 
     fn pause(self, failure: Option<&JobError>) -> Duration {
         match (self, failure) {
             (Self::Audit, None) => AUDIT_PAUSE,
             (Self::Audit, Some(_)) => AUDIT_RETRY_PAUSE,
+            (Self::Reach, None) => REACH_PAUSE,
             (Self::Restore | Self::ExpireCopies, None) => JOB_TICK,
             (_, None) => CHORE_PAUSE,
             (_, Some(_)) => CHORE_RETRY_PAUSE,
@@ -63,14 +69,19 @@ impl Chore {
 }
 
 impl TierChore {
+    pub(super) fn all_of(tier: &str) -> [Self; 6] {
+        Chore::ALL.map(|chore| Self { tier: tier.to_owned(), chore })
+    }
+
     /// Returns the name under which `job list` shows a failure.
-    fn title(&self) -> String {
+    pub(super) fn title(&self) -> String {
         let chore = match self.chore {
             Chore::Restore => "restores",
             Chore::ExpireCopies => "expired copies",
             Chore::Recall => "recall",
             Chore::Garbage => "garbage",
             Chore::Audit => "comparison",
+            Chore::Reach => "connection",
         };
         format!("tier {} ({chore})", self.tier)
     }
@@ -79,7 +90,7 @@ impl TierChore {
 impl ProblemSource for TierJob {
     #[boxed]
     async fn problems(&self, inquiry: &Inquiry) -> Result<Vec<Problem>, JobError> {
-        Ok(inquiry.job_failures())
+        self.problems.find(&self.mover, inquiry).await
     }
 }
 
@@ -141,6 +152,7 @@ impl TierJob {
             last_runs: Mutex::default(),
             damaged: DamagedObjects::default(),
             damaged_with_copy: DamagedObjects::default(),
+            problems: TierProblems::new(),
         }
     }
 
@@ -156,7 +168,7 @@ impl TierJob {
     fn due(&self, pass: &Pass, tiers: &[String]) -> Vec<TierChore> {
         let (now, mut last_runs, mut due) = (self.mover.context.clock.now(), self.last_runs.lock(), Vec::new());
         last_runs.retain(|chore, _| tiers.contains(&chore.tier));
-        for chore in tiers.iter().flat_map(|tier| Chore::ALL.map(|chore| TierChore { tier: tier.clone(), chore })) {
+        for chore in tiers.iter().flat_map(|tier| TierChore::all_of(tier)) {
             match last_runs.get(&chore).filter(|last| now < last.next && last.request >= pass.request()) {
                 Some(LastRun { failure: Some(failure), .. }) => pass.fail_bucket(&chore.title(), failure),
                 Some(_) => {}
@@ -183,9 +195,11 @@ impl TierJob {
             Chore::Recall => work.recall().boxed(),
             Chore::Garbage => work.collect_garbage().boxed(),
             Chore::Audit => work.audit().boxed(),
+            Chore::Reach => work.reach().boxed(),
         };
+        let is_skipped = is_put_off && request <= served;
         let failure =
-            if is_put_off && request <= served { last_failure } else { run().await.err().map(JobError::from) };
+            if is_skipped { last_failure } else { self.failure_of(chore.chore, run().await, last_failure).await };
         match &failure {
             Some(failure) => pass.fail_bucket(&chore.title(), failure),
             None => pass.clear_bucket(&chore.title()),
@@ -194,5 +208,18 @@ impl TierJob {
         let next = self.mover.context.clock.now() + pause;
         self.last_runs.lock().insert(chore.clone(), LastRun { request, next, failure });
         chore
+    }
+
+    /// Returns the failure to report. An outage of the tier must not replace a loss that only the report remembers.
+    async fn failure_of(
+        &self,
+        chore: Chore,
+        result: Result<(), MoveError>,
+        last: Option<JobError>,
+    ) -> Option<JobError> {
+        let error = result.err()?;
+        let Some(last) = last.filter(|_| error.kind() != ErrorKind::Corrupt) else { return Some(error.into()) };
+        let has_marks = self.mover.marks().are_stored().await.unwrap_or(false);
+        Some(if is_unmarked_loss(chore, &last, has_marks) { last } else { error.into() })
     }
 }

@@ -10,6 +10,7 @@ use cairn_runtime::{Context, Instant};
 use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind, ObjectKey};
 
 use super::error::MoveError;
+use super::marks::Marks;
 use crate::TierStore;
 use crate::limits::SHARD_CALL_MAX;
 
@@ -28,6 +29,10 @@ impl Mover {
 
     pub(super) fn metadata(&self) -> &MetadataClient {
         self.objects.metadata()
+    }
+
+    pub(super) fn marks(&self) -> Marks<'_> {
+        Marks(self.metadata())
     }
 
     pub(super) fn deadline(&self) -> Instant {

@@ -74,6 +74,10 @@ impl Mover {
 }
 
 impl TierWork<'_> {
+    pub(super) async fn reach(&self) -> Result<(), MoveError> {
+        Ok(self.mover.store.get(self.tier).await?.reach().await?)
+    }
+
     pub(super) fn all_objects(&self) -> ListTierObjects {
         ListTierObjects { tier: self.tier.to_owned(), max: ROWS_PER_PAGE, ..ListTierObjects::default() }
     }

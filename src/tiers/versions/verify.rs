@@ -1,6 +1,7 @@
-//! Checks for an operator that a bucket has the objects that versions use. Unlike the daily comparison, this changes
-//! nothing and raises no alarm, so it also suits a bucket that is only a candidate for the tier.
+//! Checks for an operator that a bucket has the objects that versions use. Unlike the daily comparison, this adopts
+//! nothing and raises no alarm.
 
+use cairn_catalog::rows::{TierObject, TierObjectRow};
 use cairn_runtime::boxed;
 use cairn_types::TierObjectId;
 
@@ -12,7 +13,10 @@ use crate::{Tier, TierError};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum VerifyDepth {
-    /// Compares the tier's listing, and reads the label of one object in each step.
+    /// Compares the listing, and reads the label of one object in each step. Ignores the marks of losses and sets none,
+    /// so it suits a bucket that is only a candidate for the tier.
+    Candidate,
+    /// Does the same for the tier's own bucket. Marks the losses, and reads every byte of the marked objects.
     Names,
     /// Reads and authenticates every byte.
     Bytes,
@@ -50,16 +54,10 @@ impl Mover {
         let mut step = Verified { checked: 0, lost: Vec::new(), next: page.end };
         let stop = self.context.clock.now() + CHECK_STEP_TIME;
         for row in &page.rows {
-            let (id, length) = (row.object.id, row.object.length);
+            let id = row.object.id;
             // An object that the listing lacks may have arrived since, so only a read decides.
-            if depth == VerifyDepth::Bytes || step.checked == 0 || !page.listed.contains(&id) {
-                match tier.authenticate(id, length, if depth == VerifyDepth::Bytes { 0..length } else { 0..0 }).await {
-                    Err(error @ (TierError::Missing { .. } | TierError::Damaged { .. })) => {
-                        let name = tier.object_name(id);
-                        step.lost.extend(self.user_of(row).await?.map(|version| LostObject { name, version, error }));
-                    }
-                    read => read?,
-                }
+            if depth.reads_all_of(row) || step.checked == 0 || !page.listed.contains(&id) {
+                step.lost.extend(self.verify_object(tier, row, depth).await?);
             }
             step.checked += 1;
             if step.lost.len() == VERIFIED_LOSSES_MAX || self.context.clock.now() > stop {
@@ -67,5 +65,32 @@ impl Mover {
             }
         }
         Ok(step)
+    }
+
+    async fn verify_object(
+        &self,
+        tier: &Tier,
+        row: &TierObjectRow,
+        depth: VerifyDepth,
+    ) -> Result<Option<LostObject>, MoveError> {
+        let TierObject { id, length, .. } = row.object;
+        let read = match depth.reads_all_of(row) {
+            true => self.marks().prove_whole(tier, row).await,
+            false => tier.authenticate(id, length, 0..0).await,
+        };
+        let Err(error) = read else { return Ok(None) };
+        if error.loss().is_none() {
+            return Err(error.into());
+        }
+        if depth != VerifyDepth::Candidate {
+            self.marks().set(row, &error).await?;
+        }
+        Ok(self.user_of(row).await?.map(|version| LostObject { name: tier.object_name(id), version, error }))
+    }
+}
+
+impl VerifyDepth {
+    fn reads_all_of(self, row: &TierObjectRow) -> bool {
+        self == Self::Bytes || self == Self::Names && row.loss.is_some()
     }
 }

@@ -3,8 +3,8 @@
 use cairn_catalog::command::*;
 use cairn_catalog::query::{ListTierObjects, Query};
 use cairn_catalog::rows::*;
-use cairn_types::TierObjectId;
 use cairn_types::s3::StorageClass;
+use cairn_types::{LogIndex, TierObjectId};
 
 use super::lifecycle::decision;
 use super::parse::Words;
@@ -42,6 +42,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     let (scope, order, object) = (words.scope(), words.order("order").unwrap_or_default(), object(words, "object"));
     let number = |name| words.number(name).unwrap_or(0);
     let step = |step| AdvanceTierObject { object: object.clone(), step, ..Default::default() }.into_body();
+    let note = |finding| NoteTierLoss { object: object.clone(), finding, ..Default::default() }.into_body();
     match words.verb.trim_start_matches("tiered-") {
         "begin" => BeginTierMove { decision: decision(words), object, ..Default::default() }.into_body(),
         "switch" => SwitchToTier { decision: decision(words), switch: switch(words), ..Default::default() }.into_body(),
@@ -51,6 +52,9 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         "keep" => step(TierStep::Keep),
         "release" => step(TierStep::Release(number("age"))),
         "forget" => step(TierStep::Forget),
+        "missing" => note(TierFinding::Lost(TierLossKind::Missing)),
+        "damaged" => note(TierFinding::Lost(TierLossKind::Damaged)),
+        "whole" => note(TierFinding::Whole(LogIndex(number("noted")))),
         "restore" => RestoreVersion {
             scope,
             order,

@@ -1,5 +1,6 @@
 //! Moves, restores and recalls on a simulated cluster with faulty tiers.
 
+mod losses;
 mod support;
 
 use std::time::Duration;

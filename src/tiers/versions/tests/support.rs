@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::command::{Decision, DeleteConditions, HeadPosition, PutTier, RaiseFormat};
-use cairn_catalog::format::LIFECYCLE_FORMAT;
+use cairn_catalog::format::{LIFECYCLE_FORMAT, TIER_LOSSES_FORMAT};
 use cairn_catalog::query::{BodyRange, GetTiers, LookupTarget};
 use cairn_catalog::reply::Restoring;
 use cairn_catalog::rows::{Encryption, ObjectMeta, TierRow, VersionRow, VersioningMode};
@@ -114,6 +114,14 @@ impl Cluster {
             })
             .await;
         cluster
+    }
+
+    /// Raises the format to the one that stores the marks of losses.
+    pub(super) async fn finish_upgrade(&self) {
+        for shard in self.mover.shards().await.unwrap().into_iter().chain([ShardId::ROOT]) {
+            let raise = RaiseFormat(TIER_LOSSES_FORMAT);
+            self.base.client.submit(Route::Shard(shard), raise, self.mover.deadline()).await.unwrap();
+        }
     }
 
     pub(super) fn cold_row(&self) -> TierRow {
