@@ -154,6 +154,14 @@ groups:
           summary: "An upgrade began two days ago and is not finished."
           runbook_url: docs/operate/runbooks.md#cairnupgradeunfinished
 
+      - alert: CairnBackupFailed
+        expr: max by (job) (cairn_problems{kind="backup_failed"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The automatic backup of the metadata fails, or is more than two days old."
+          runbook_url: docs/operate/runbooks.md#cairnbackupfailed
+
       - alert: CairnJobOverdue
         expr: max by (job, name) (cairn_job_overdue) > 0
         for: 15m

@@ -365,6 +365,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cairn_problems{job="cairn-good",kind="backup_failed"}', values: '1x5 0x11'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="backup_failed"}', values: '1x17'}
+    alert_rule_test:
+      - {alertname: CairnBackupFailed, eval_time: 14m, exp_alerts: []}
+      - alertname: CairnBackupFailed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning}
+            exp_annotations:
+              summary: The automatic backup of the metadata fails, or is more than two days old.
+              runbook_url: docs/operate/runbooks.md#cairnbackupfailed
+
+  - interval: 1m
+    input_series:
       - {series: 'cairn_job_overdue{job="cairn-good",name="walk"}', values: '0x17'}
       - {series: 'cairn_job_overdue{job="cairn-bad",name="walk"}', values: '1x17'}
     alert_rule_test:

@@ -14,7 +14,8 @@ use cairn_model::ClusterKey;
 use cairn_runtime::Entropy;
 use cairn_types::record::Record;
 
-const MAGIC: &[u8; 8] = b"CAIRNBAK";
+/// The first bytes of every backup.
+pub const MAGIC: &[u8; 8] = b"CAIRNBAK";
 const VERSION: u16 = 1;
 const KEY_PURPOSE: &str = "metadata backup";
 

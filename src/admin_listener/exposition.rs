@@ -56,6 +56,7 @@ fn samples_of(page: &StatusPage) -> Samples {
     let counts = [
         ("cairn_degraded_versions", page.degraded_versions),
         ("cairn_degraded_blobs", page.degraded_blobs),
+        ("cairn_backup_age_seconds", page.backup.as_ref().and_then(|backup| backup.age_seconds)),
         ("cairn_garbage_rows", page.garbage_rows),
         ("cairn_impaired_groups", page.groups.as_ref().map(|groups| groups.impaired)),
     ];

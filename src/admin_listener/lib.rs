@@ -47,6 +47,6 @@ pub use procedures::{
 pub use route::AdminOperation;
 pub use router::AdminRouter;
 pub use status::{
-    ClusterVerdict, Detail, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, StatusPage,
-    StatusSource, UpgradeLine, UsableSpace,
+    BackupLine, ClusterVerdict, Detail, DiskLine, GroupCounts, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine,
+    StatusPage, StatusSource, UpgradeLine, UsableSpace,
 };

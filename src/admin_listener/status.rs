@@ -77,6 +77,9 @@ pub struct StatusPage {
     /// The background jobs. Only gateways and `cairn server` list them, and only from format 2 on.
     #[serde(default)]
     pub jobs: Vec<JobLine>,
+    /// The automatic backups. Only gateways and `cairn server` know them, and only while the root shard answers.
+    #[serde(default)]
+    pub backup: Option<BackupLine>,
     /// While a restore is unfinished: the time at which its backup was taken.
     pub unfinished_restore: Option<String>,
     /// If too many metadata members are gone: the advice, with the command that continues without them.
@@ -267,6 +270,19 @@ pub struct MemberLine {
     /// Whether the syncs of the member's log have recently taken seconds.
     #[serde(default)]
     pub is_slow: bool,
+}
+
+/// The last automatic backup of the metadata.
+#[derive(Serialize, Deserialize, Default, Debug)]
+pub struct BackupLine {
+    /// The setting `backup-to` of the process that answers, or `data directories`. `None` if backups are off.
+    pub to: Option<String>,
+    /// When the last complete backup began. `None` if there is none.
+    pub taken: Option<String>,
+    pub age_seconds: Option<u64>,
+    pub bytes: Option<u64>,
+    /// Its copies, each as a path or as `REMOTE/BUCKET/KEY`.
+    pub files: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize, Debug)]

@@ -11,10 +11,12 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use cairn_catalog::format::BACKUPS_FORMAT;
 use cairn_catalog::query::{GetOpenSessions, MemberNode};
 use cairn_catalog::rows::{FormatRow, ReleaseInfo};
 use cairn_directories::release;
 use cairn_metadata::{MetadataClient, NodeStatus, Route, ShardStatus};
+use cairn_node::backups::{UpgradeBackup, order_backup};
 use cairn_node::register;
 use cairn_runtime::Context;
 use cairn_types::{FormatNumber, NodeState, ShardId};
@@ -34,11 +36,19 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub(crate) fn command() -> Command {
     let verb = |name: &'static str| Command::new(name).arg(metadata_argument()).arg(certificates_argument());
     let json = Arg::new("json").long("json").action(ArgAction::SetTrue).help("print JSON, with each shard's format");
+    let without_backup = Arg::new("without-backup")
+        .long("without-backup")
+        .action(ArgAction::SetTrue)
+        .help("do not let the gateways back up the metadata first");
     Command::new("upgrade")
         .about("Shows and finishes the upgrade to a new release")
         .subcommand_required(true)
         .subcommand(verb("status").about("Shows the release of each process, and the next step").arg(json))
-        .subcommand(verb("finish").about("Raises the format to that of the new release. This cannot be undone"))
+        .subcommand(
+            verb("finish")
+                .about("Raises the format to that of the new release. This cannot be undone")
+                .arg(without_backup),
+        )
 }
 
 pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
@@ -48,12 +58,31 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
         let client = contacts.client(&context).await?;
         let status = Status::read_until(&context, &client, STATUS_WAIT_MAX, Status::has_all_answers).await?;
         match verb {
-            "finish" => finish(&context, &client, &status).await?,
+            "finish" => {
+                if !matches.get_flag("without-backup") {
+                    back_up(&client, &status).await?;
+                }
+                finish(&context, &client, &status).await?;
+            }
             _ if matches.get_flag("json") => println!("{:#}", status.to_json(&context, &client).await?),
             _ => status.print(),
         }
         Ok(())
     })
+}
+
+/// Lets the gateways take a backup, if `finish` is about to take its first step. Earlier releases have no such job.
+async fn back_up(client: &MetadataClient, status: &Status) -> Result<()> {
+    if !status.can_roll_back() || !status.obstacles().is_empty() || status.target().format < BACKUPS_FORMAT {
+        return Ok(());
+    }
+    let refusal = "the upgrade is not finished, because the backup before it has failed. Mend the cause, or add \
+                   --without-backup";
+    match order_backup(client).await.context(refusal)? {
+        UpgradeBackup::Written => println!("the metadata is backed up"),
+        UpgradeBackup::Skipped(reason) => eprintln!("the metadata was not backed up: {reason}"),
+    }
+    Ok(())
 }
 
 /// Finishes an upgrade in three steps. First the root shard starts to require the new release, which rules out a

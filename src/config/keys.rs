@@ -154,6 +154,13 @@ const KEYS: &[Key] = &[
             "what a URL may reach if an account has chosen it, such as that of an OIDC provider or an `NS:` webhook",
         ),
     ),
+    one(
+        "backup-to",
+        S3,
+        "absolute folder, REMOTE/BUCKET[/PREFIX] or off",
+        "where the daily backup of the metadata goes; by default into two data directories of `cairn server`, and \
+         nowhere in a cluster",
+    ),
     many(
         "import-roots",
         DATA_PATH,

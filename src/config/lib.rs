@@ -4,6 +4,7 @@
 //! A flag wins over the environment, the environment over the file, and the file over the default. All errors are
 //! reported at once.
 
+mod backup_to;
 mod budget;
 mod console;
 mod fixed_limits;
@@ -15,6 +16,7 @@ mod typed;
 mod value;
 mod warnings;
 
+pub use backup_to::{BackupPlace, BackupTo};
 pub use budget::{MemoryBudget, Part};
 pub use console::{ConsoleListen, ConsoleSettings, PublicUrl};
 pub use key::Role;

@@ -23,6 +23,7 @@ use cairn_text::braces;
 use cairn_tls::{CertificateFiles, Credentials};
 use cairn_types::{Address, GIB, Host, KIB, MIB};
 
+use super::backup_to::BackupTo;
 use super::budget::{self, MEMORY_BYTES_MIN, MemoryBudget, PART_BYTES_MAX, Part, PartCounts};
 use super::console::{ConsoleListen, ConsoleSettings, PublicUrl};
 use super::key::Role;
@@ -81,6 +82,7 @@ pub struct S3Settings {
     pub insecure_sse_c: InsecureSseC,
     pub limits: ClientLimits,
     pub collector: CollectorSettings,
+    pub backup_to: BackupTo,
     pub connections_max: usize,
     /// Time for which connections are still accepted after the signal to stop.
     pub stop_delay: Duration,
@@ -427,6 +429,7 @@ impl<'a> Reader<'a> {
         Some(S3Settings {
             certificates: self.certificate_files("tls"),
             outbound_allow: self.outbound_allow(),
+            backup_to: self.backup_to(),
             proxies: self.proxies()?,
             access_log: self.resolved.one("access-log").map(Destination::parse),
             access_log_buffer_bytes: access_log_buffer_bytes? as usize,
@@ -455,6 +458,12 @@ impl<'a> Reader<'a> {
             connections_max: usize::try_from(connections_max?).unwrap_or(usize::MAX),
             stop_delay: stop_delay?,
         })
+    }
+
+    fn backup_to(&mut self) -> BackupTo {
+        let given = self.resolved.one("backup-to");
+        let default = if self.role == Role::Server { BackupTo::DataDirectories } else { BackupTo::Off };
+        given.and_then(|text| self.faults.ok_or_add("backup-to", BackupTo::parse(text))).unwrap_or(default)
     }
 
     fn console(&mut self, s3: Option<SocketAddr>) -> Option<ConsoleSettings> {

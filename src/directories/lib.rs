@@ -5,6 +5,7 @@
 //! index/       index of the fragments
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
+//! auto_backups/  in `cairn server`: automatic backups of the metadata (see `backups.rs`)
 //! restoring/   the member that `cairn admin metadata restore` is building
 //! converting/  the member that a conversion from format 0 is building
 //! metadata-format-0/, rows-format-0/  the member that was here before that conversion; nothing reads it
@@ -20,6 +21,7 @@
 //! added        the directories that `cairn admin disk add` gave to the process, one on each line
 //! ```
 
+pub mod backups;
 pub mod cluster_key;
 pub mod credentials;
 pub mod release;
@@ -48,6 +50,8 @@ pub const METADATA: &str = "metadata";
 pub const ROWS: &str = "rows";
 pub const RESTORING: &str = "restoring";
 pub const CONVERTING: &str = "converting";
+/// No bucket can have this name. As `minio server`, every release takes other folders for buckets.
+pub const AUTO_BACKUPS: &str = "auto_backups";
 
 /// Name of the cluster key's file in the data directories of `cairn server`.
 pub const CLUSTER_KEY_FILE: &str = "cluster-key";
@@ -78,6 +82,7 @@ pub const OWN_NAMES: &[&str] = &[
     REMOVED,
     RESTORING,
     CONVERTING,
+    AUTO_BACKUPS,
     CLUSTER_KEY_FILE,
     ROOT_PAIR_FILE,
 ];

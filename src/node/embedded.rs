@@ -172,9 +172,9 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let services = fragment_services(&process, Some(local), cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);
     disks.start(Arc::clone(&services));
     let console_url = listeners.console.as_ref().map(|console| console.url.clone());
-    let stop_edge = start_edge(&process, edge, services, listeners).await?;
+    let (stop_edge, backups) = start_edge(&process, edge, services, listeners).await?;
     let finish_after = config.finish_upgrade_after;
-    let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after };
+    let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after, backups };
     upgrade::watch(&context, &process.platform, &members.client, server);
     announce(&config, &cluster, &readable, console_url.as_deref());
     let completing = context.tasks.child();

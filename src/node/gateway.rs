@@ -54,7 +54,9 @@ pub async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> 
         metadata,
         finish_upgrade_after: None,
     };
-    start_edge(&process, edge, fragment_services(&process, None, config.disk_calls_max), listeners).await
+    let (stop, _) =
+        start_edge(&process, edge, fragment_services(&process, None, config.disk_calls_max), listeners).await?;
+    Ok(stop)
 }
 
 /// A process that is about to join its cluster. It is a gateway or a replicator: both use a gateway's certificate.

@@ -16,6 +16,7 @@ use cairn_replication::compare::JanitorJob;
 use cairn_tiers::TierJob;
 use cairn_types::NodeId;
 
+use super::backups::Backups;
 use super::process::Process;
 use super::standing_rules;
 use super::status::{LinkProblems, ProcessProblems};
@@ -26,6 +27,7 @@ pub(super) fn gateway_jobs(
     model: &Model,
     collector: &Collector,
     logs: &BucketLogs,
+    backups: &Arc<Backups>,
 ) -> Vec<Arc<dyn Job>> {
     let mut jobs = vec![
         collector.garbage_job(),
@@ -34,6 +36,7 @@ pub(super) fn gateway_jobs(
         logs.target_check_job(),
         Arc::new(QuotaJob(model.clone())),
         Arc::new(UsageJob::new(model.clone())),
+        Arc::<Backups>::clone(backups),
     ];
     jobs.extend(process.platform.rebuilds().then(|| model.objects().reencode_job()));
     jobs

@@ -1,6 +1,7 @@
 //! The roles. A role is a kind of process, such as gateway or storage node. Each role has a `start` function that
 //! builds its components; `cairn-process` runs and stops them.
 
+pub mod backups;
 mod catch_up;
 mod console_port;
 mod descriptors;

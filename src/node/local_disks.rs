@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use bytes::Bytes;
 use cairn_directories as directories;
 use cairn_fragments::{DiskIdentity, OnFence};
 use cairn_jobs::{Runner, Seat};
@@ -89,6 +90,8 @@ struct LastDisk {
     id: DiskId,
     /// Whether the disk was mounted on the directory itself. Otherwise the directory vanishes with the disk.
     was_mount_point: bool,
+    /// `None` if the disk was only awaited.
+    device_number: Option<u64>,
 }
 
 pub(super) struct OpenDisk {
@@ -176,6 +179,14 @@ impl LocalDisks {
 
     pub(super) fn directories(&self) -> Vec<Arc<DataDirectory>> {
         self.directories.lock().values().cloned().collect()
+    }
+
+    /// Returns the claim and the device number of the disk that is open in a directory. Never waits for the device.
+    pub(super) fn open_in(&self, directory: &DataDirectory) -> Option<(Bytes, u64)> {
+        let last = (*directory.last_disk.lock())?;
+        let claim = directory.examined.lock().claim.clone()?;
+        let is_open = self.storage.stores().iter().any(|(id, _)| *id == last.id);
+        Some((claim, last.device_number.filter(|_| is_open)?))
     }
 
     /// Returns the directory at an absolute path. If the directory is new to this process, a task starts to check it
@@ -330,7 +341,7 @@ impl LocalDisks {
             && awaited.row.directory == examined[0].path()
         {
             *directory.last_disk.lock() =
-                Some(LastDisk { id: awaited.disk, was_mount_point: awaited.row.is_mount_point });
+                Some(LastDisk { id: awaited.disk, was_mount_point: awaited.row.is_mount_point, device_number: None });
         }
         // The row of a disk that has moved no longer names its old mount point, which then looks like a new directory.
         let is_bare = !examined[0].is_mount_point && examined[0].claim.is_none();
@@ -357,7 +368,11 @@ impl LocalDisks {
         let disk = disk.with_context(not_used)?;
 
         let content = Content::Disk(DiskIdentity { cluster, node, disk: disk.id, ..DiskIdentity::default() });
-        *directory.last_disk.lock() = Some(LastDisk { id: disk.id, was_mount_point: examined.is_mount_point });
+        *directory.last_disk.lock() = Some(LastDisk {
+            id: disk.id,
+            was_mount_point: examined.is_mount_point,
+            device_number: Some(device_number),
+        });
         *directory.examined.lock() = ExaminedDirectory { claim, content, ..examined };
         *directory.reported.lock() = Some(DirectoryUse::Usable);
         let opened = self.options.context.clock.now();

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_admin_listener::backup_file::BackupReader;
+use cairn_directories::backups::{self, BackupFile};
 use cairn_directories::{self as directories, METADATA, RESTORING, ROWS};
 use cairn_metadata::{BackupHeader, Restore, RestoredMember, read_identity};
 use cairn_runtime::{Context, boxed, files};
@@ -27,6 +28,24 @@ pub struct RestoreOrder<'a> {
     pub name: Option<&'a String>,
     /// Whether existing metadata is moved aside.
     pub replaces: bool,
+}
+
+/// Returns the automatic backups for the disks in `data`, the newest first. Looks in `folder`, or else on those disks.
+#[boxed]
+pub async fn find_backups(folder: Option<&Path>, data: &[PathBuf]) -> Result<Vec<PathBuf>> {
+    let mut found = match folder {
+        Some(folder) => backups::in_folders([folder.to_owned()]),
+        None => backups::in_data_directories(data),
+    };
+    if let Some(cluster) = examine(data).await?.iter().find_map(|one| one.cluster()) {
+        found.retain(|file| file.cluster == cluster);
+    }
+    let place = folder.map_or_else(|| "the data directories".to_owned(), |folder| folder.display().to_string());
+    let Some(BackupFile { cluster, .. }) = found.first() else {
+        bail!("no automatic backup of this cluster is in {place}: name a backup, or the folder of `backup-to`");
+    };
+    ensure!(found.iter().all(|file| file.cluster == *cluster), "backups of several clusters are in {place}: name one");
+    Ok(found.into_iter().map(|file| file.path).collect())
 }
 
 /// Makes the member, and returns its id.

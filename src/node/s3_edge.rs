@@ -36,6 +36,7 @@ use cairn_telemetry::access_log::BufferedLog;
 use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
 
+use super::backups::Backups;
 use super::console_port::ConsoleListener;
 use super::disk_orders::OrderSender;
 use super::jobs::{gateway_jobs, problem_sources, replicator_jobs};
@@ -45,7 +46,7 @@ use super::process::{Process, Stop};
 use super::status::ClusterStatus;
 use super::weak_secrets::addresses_behind;
 
-const SESSION_PURPOSE: &str = "gateway";
+pub(super) const SESSION_PURPOSE: &str = "gateway";
 
 /// How long a stopping replicator may take to hand its work to the other replicators.
 const REPLICATOR_LEAVE_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -179,13 +180,14 @@ impl Listeners {
     }
 }
 
-/// Starts all components. The S3 listener comes last, so that no client reaches a half-started server.
+/// Starts all components. The S3 listener comes last, so that no client reaches a half-started server. Also
+/// returns the backups, which `cairn server` needs for its upgrade.
 pub(super) async fn start_edge(
     process: &Process,
     edge: Edge,
     services: Arc<dyn FragmentServices>,
     listeners: Listeners,
-) -> Result<Stop> {
+) -> Result<(Stop, Arc<Backups>)> {
     let context = &process.context;
     let objects = edge.start_data_path(process, Arc::clone(&services)).await?;
     let session = objects.session().clone();
@@ -211,8 +213,10 @@ pub(super) async fn start_edge(
     gateway.bucket_logs().start();
     // Only `cairn server`, the one caller with local disks, has a replicator. In a cluster, it is a separate process.
     let replicator = edge.local.is_some().then_some(regions);
-    let Jobs { runner, overview, stop_replicator } = start_jobs(process, edge.node, &gateway, &collector, replicator);
-    status.show_jobs(Arc::clone(&overview));
+    let backups = Backups::new(model.clone(), edge.settings.backup_to.clone(), edge.node, edge.local.clone());
+    let Jobs { runner, overview, stop_replicator } =
+        start_jobs(process, edge.node, &gateway, &collector, &backups, replicator);
+    status.show_jobs(Arc::clone(&overview), Arc::clone(&backups));
 
     let parts = ProcessParts {
         context: context.clone(),
@@ -238,7 +242,7 @@ pub(super) async fn start_edge(
     let ports = listeners.into_ports(&gateway, admin, &edge.settings);
     let served = context.tasks.spawn("s3 listener", OnExit::Ignore, async move { serving.serve_ports(ports).await });
     let context = context.clone();
-    Ok(Box::pin(async move {
+    let stop: Stop = Box::pin(async move {
         gateway.stop(edge.settings.stop_delay);
         if served.await.is_err() {
             tracing::warn!("the S3 listener ended before all requests were finished");
@@ -251,7 +255,8 @@ pub(super) async fn start_edge(
         }
         gateway.bucket_logs().finish().await;
         futures::future::join(store_last_usage(gateway.model()), close_session(&context, &session)).await;
-    }))
+    });
+    Ok((stop, backups))
 }
 
 impl Edge {
@@ -308,11 +313,12 @@ fn start_jobs(
     node: NodeId,
     gateway: &Gateway,
     collector: &Collector,
+    backups: &Arc<Backups>,
     replicator: Option<LinkedRegions>,
 ) -> Jobs {
     let (context, model, logs) = (&process.context, gateway.model(), gateway.bucket_logs());
     let runner = Runner::new(model.metadata().clone());
-    let (own_jobs, jobs) = (gateway_jobs(process, model, collector, logs), replicator_jobs(model, logs));
+    let (own_jobs, jobs) = (gateway_jobs(process, model, collector, logs, backups), replicator_jobs(model, logs));
     let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(node)], &jobs].concat();
     all_jobs.sort_by_key(|job| job.plan().name);
     for job in own_jobs {

@@ -16,7 +16,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use cairn_admin_listener::{ClusterVerdict, Detail, HealPage, JobLine, StatusPage, StatusSource, obstacles};
+use cairn_admin_listener::{
+    BackupLine, ClusterVerdict, Detail, HealPage, JobLine, StatusPage, StatusSource, obstacles,
+};
 use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
 use cairn_catalog::rows;
 use cairn_jobs::{Overview, Problem, ProblemKind};
@@ -30,6 +32,7 @@ use cairn_types::{DiskId, GroupCount, NodeId, ShardId};
 use self::lines::Responses;
 use self::may_fail::{Answers, Stored, classes_without_uploads};
 use self::processes::OwnProblems;
+use super::backups::Backups;
 use super::lost_majority::cluster_advice;
 use super::members::RunningMembers;
 use super::process::Process;
@@ -58,6 +61,7 @@ pub(crate) struct ClusterStatus {
     data_shards: u32,
     /// Set only in gateways and `cairn server`.
     jobs: OnceLock<Arc<Overview>>,
+    backups: OnceLock<Arc<Backups>>,
     own: OwnProblems,
     /// Whether this is a `cairn server` that keeps the cluster key in its data directories.
     pub(super) keeps_key_on_disks: bool,
@@ -81,11 +85,17 @@ impl ClusterStatus {
             data_shards: process.platform.sizes().data_shards,
             jobs: OnceLock::new(),
             keeps_key_on_disks: false,
+            backups: OnceLock::new(),
         }
     }
 
-    pub(super) fn show_jobs(&self, overview: Arc<Overview>) {
+    pub(super) fn show_jobs(&self, overview: Arc<Overview>, backups: Arc<Backups>) {
         self.jobs.get_or_init(|| overview);
+        self.backups.get_or_init(|| backups);
+    }
+
+    async fn backup(&self, deadline: Instant) -> Option<BackupLine> {
+        self.backups.get()?.line(deadline).await
     }
 
     /// Returns the jobs, and the problems that the jobs and the standing rules report.
@@ -258,7 +268,7 @@ impl StatusSource for ClusterStatus {
     async fn status(&self, detail: Detail) -> StatusPage {
         let deadline = self.context.clock.now() + PAGE_WAIT_MAX;
         // All questions are asked at the same time, so that one slow node does not delay the questions to other nodes.
-        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs, stored) = futures::join!(
+        let ((members, responses), cluster, format, map, (degraded_versions, garbage), summary, jobs, backup, stored) = futures::join!(
             self.members(deadline),
             self.cluster(deadline),
             self.client.format(ShardId::ROOT, deadline),
@@ -266,6 +276,7 @@ impl StatusSource for ClusterStatus {
             self.counts(detail, deadline),
             self.summary(),
             self.jobs(detail, deadline),
+            self.backup(deadline),
             self.stored(deadline)
         );
         let has_root = cluster.is_some();
@@ -314,6 +325,7 @@ impl StatusSource for ClusterStatus {
             degraded_blobs,
             obstacles: summary.as_ref().map(obstacles).unwrap_or_default(),
             garbage_rows: garbage,
+            backup,
             jobs,
             reported,
             // A shard that has answered has a majority, even if some of its members were too slow for this page.

@@ -21,6 +21,7 @@ use cairn_runtime::{Context, Instant, OnExit};
 use cairn_types::{NodeId, ShardId};
 use futures::future::join_all;
 
+use super::backups::Backups;
 use super::examine::in_directory;
 use super::local_disks::LocalDisks;
 use super::platform::Platform;
@@ -40,7 +41,7 @@ pub(super) enum Participant {
     Gateway,
     Storage(Arc<LocalDisks>),
     Metadata { node: MetadataNode, directory: PathBuf },
-    Server { disks: Arc<LocalDisks>, node: NodeId, finish_after: Duration },
+    Server { disks: Arc<LocalDisks>, node: NodeId, finish_after: Duration, backups: Arc<Backups> },
 }
 
 /// Fails if a process of release `running` must not join the cluster. The error names the release to install.
@@ -137,13 +138,14 @@ impl Watcher {
 
     /// Returns whether this process should finish the upgrade now. Only `cairn server` finishes an upgrade by itself.
     /// It does so once `finish-upgrade-after` has passed, counted from the first start of the new release. It also does
-    /// so if an earlier attempt to finish was interrupted.
+    /// so if an earlier attempt to finish was interrupted. A first attempt begins with a backup.
     async fn is_finish_due(&self, root: &FormatRow) -> Result<bool> {
-        let Participant::Server { node, finish_after, .. } = &self.participant else { return Ok(false) };
+        let Participant::Server { node, finish_after, backups, .. } = &self.participant else { return Ok(false) };
         let members = register::members(&self.client, self.deadline()).await?;
         let own = members.nodes.iter().find(|member| member.node == *node).context("the server is not registered")?;
         let waited = Duration::from_millis(self.context.clock.wall().0.saturating_sub(own.row.release_since.0));
-        Ok(waited >= *finish_after || release::required_by(root).format == self.own.format)
+        let has_begun = release::required_by(root).format == self.own.format;
+        Ok(has_begun || (waited >= *finish_after && backups.before_upgrade(waited, *finish_after).await))
     }
 
     async fn mark_directories(&self, root: &FormatRow) -> Result<()> {

@@ -44,7 +44,7 @@ def test_jobs_are_listed_run_and_paused_across_a_restart(own_server):
     assert jobs(own_server)["sweep"]["last_success"]
     assert 'cairn_job_paused{name="collect"} 1' in metrics(own_server)
     assert "job resume collect" in own_server.admin.refusal("job", "run", "collect")
-    assert "choose from collect, " in own_server.admin.refusal("job", "pause", "colect")
+    assert "choose from backup, collect, " in own_server.admin.refusal("job", "pause", "colect")
 
     follow(own_server, "Pause a job", "job resume")
     for name in ["collect", "kms-deletion", "reencode"]:

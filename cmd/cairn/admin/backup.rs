@@ -3,24 +3,33 @@
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
-use std::io::{IsTerminal as _, Write};
+use std::io::{IsTerminal as _, Read as _, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use cairn_admin_listener::backup_file::MAGIC;
 use cairn_admin_listener::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 use cairn_text::output::{OutputFormat, fields, table};
-use clap::{Arg, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::arguments::{api_command, lose_argument};
 use super::signed_client::SignedClient;
 
+/// A backup alone restores nothing.
+const CAVEATS: &str = "\
+it has only the metadata and the smallest objects: the data of all other objects stays on the disks
+it cannot be read without the cluster key: keep a copy of the file `cluster-key` in another place
+";
+
 pub(super) fn commands() -> [Command; 3] {
+    let replace = Arg::new("replace").long("replace").action(ArgAction::SetTrue);
     [
         api_command("backup", "Copies all metadata into an encrypted file, while the cluster serves")
-            .arg(file_argument().help("file to write, or - for the standard output")),
+            .arg(file_argument().help("file to write, or - for the standard output"))
+            .arg(replace.help("replace the file even if it is not a backup")),
         api_command(
             "check-restore",
             "After a restore or recovery: finds data that has moved, and names the lost objects",
@@ -43,20 +52,42 @@ pub(super) fn take(client: &SignedClient, output: OutputFormat, matches: &ArgMat
     let Some(path) = file(matches) else {
         ensure!(!std::io::stdout().is_terminal(), "a terminal would damage the backup: send the output to a file");
         let bytes = download(client, &mut std::io::stdout().lock())?;
-        eprintln!("the backup is complete: {bytes} bytes");
+        eprint!("{}", outcome(bytes));
         return Ok(());
     };
-    let bytes = save(client, path).with_context(|| format!("no backup was written to {}", path.display()))?;
-    output.print(&serde_json::json!({ "bytes": bytes }), |_| format!("the backup is complete: {bytes} bytes\n"))
+    let saved = save(client, path, matches.get_flag("replace"));
+    let bytes = saved.with_context(|| format!("no backup was written to {}", path.display()))?;
+    output.print(&serde_json::json!({ "bytes": bytes }), |_| outcome(bytes))
+}
+
+fn outcome(bytes: usize) -> String {
+    format!("the backup is complete: {bytes} bytes\n{CAVEATS}")
+}
+
+/// Fails if `path` holds anything but a backup. An empty file is fine, because scripts make one with `mktemp`.
+fn check_replaceable(path: &Path) -> Result<()> {
+    let mut start = Vec::new();
+    if path.try_exists()? {
+        let read = File::open(path).and_then(|file| file.take(MAGIC.len() as u64).read_to_end(&mut start));
+        read.context("the file exists, and cannot be read: choose another name, or add --replace")?;
+    }
+    ensure!(
+        start.is_empty() || start == MAGIC,
+        "the file exists, and is not a backup: choose another name, or add --replace"
+    );
+    Ok(())
 }
 
 /// Writes a backup to `path`. An older file there is replaced only by a complete and durable backup.
-fn save(client: &SignedClient, path: &Path) -> Result<usize> {
+fn save(client: &SignedClient, path: &Path, replaces_any: bool) -> Result<usize> {
     let path = std::path::absolute(path)?;
     ensure!(
         path.symlink_metadata().ok().is_none_or(|old| old.is_file()),
         "the path exists, and is a link, folder or device: choose another file name"
     );
+    if !replaces_any {
+        check_replaceable(&path)?;
+    }
     let mut partial = path.clone().into_os_string();
     partial.push(format!(".{:x}.partial", cairn_runtime::production::system_entropy().u64()));
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial)?;

@@ -2,13 +2,14 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow};
 use cairn_admin_listener::backup_file::BackupReader;
 use cairn_cluster::{cluster_key_argument, given_cluster_key};
 use cairn_directories::cluster_key::known_cluster_key;
-use cairn_node::restore::{RestoreOrder, restore};
+use cairn_model::ClusterKey;
+use cairn_node::restore::{RestoreOrder, find_backups, restore};
 use cairn_runtime::production::OpenDiskError;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
@@ -17,7 +18,10 @@ use super::backup::{file, file_argument};
 pub(super) fn command() -> Command {
     Command::new("restore")
         .about("Fills a stopped server or metadata node from a backup. All later changes are lost")
-        .arg(file_argument().help("the backup, or - for the standard input"))
+        .arg(file_argument().required(false).help(
+            "the backup, a folder with automatic backups, or - for the standard input. By default the newest \
+             automatic backup in the data directories",
+        ))
         .arg(cluster_key_argument())
         .arg(Arg::new("name").long("name").help("for a metadata node: the name in its certificate"))
         .arg(
@@ -31,21 +35,60 @@ pub(super) fn command() -> Command {
 pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
     let source = given_cluster_key(matches)?.or_else(|| known_cluster_key(data));
     let source = source.context("a restore needs the cluster key: name its file with --cluster-key-file")?;
-    let input: Box<dyn BufRead + Send> = match file(matches) {
-        Some(path) => {
-            Box::new(BufReader::new(File::open(path).with_context(|| format!("cannot open {}", path.display()))?))
+    let key = source.read(&cairn_runtime::production::system_entropy())?;
+    match file(matches) {
+        Some(path) if !path.is_dir() => restore_from(open(path)?, &key, matches, data),
+        None if matches.contains_id("file") => {
+            restore_from(Box::new(BufReader::new(std::io::stdin())), &key, matches, data)
         }
-        None => Box::new(BufReader::new(std::io::stdin())),
-    };
-    let backup = BackupReader::open(input, &source.read(&cairn_runtime::production::system_entropy())?)?;
+        folder => restore_newest(folder.map(PathBuf::as_path), &key, matches, data),
+    }
+}
+
+/// Restores the newest automatic backup, from any of its copies. An older backup loses more changes, so only the
+/// operator chooses one.
+fn restore_newest(folder: Option<&Path>, key: &ClusterKey, matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
+    let found = cairn_process::run_client(async |_| find_backups(folder, data).await);
+    let found = found.map_err(|error| with_advice(error, "the server or node"))?;
+    let (copies, older): (Vec<_>, Vec<_>) = found.iter().partition(|path| path.file_name() == found[0].file_name());
+    let mut outcome = Ok(());
+    for path in copies {
+        if let Err(error) = outcome {
+            eprintln!("{error:#}");
+        }
+        println!("restoring {}", path.display());
+        outcome = open(path).and_then(|input| restore_from(input, key, matches, data));
+        if outcome.is_ok() {
+            return outcome;
+        }
+    }
+    older.iter().for_each(|path| eprintln!("an older backup is {}", path.display()));
+    outcome
+}
+
+fn open(path: &Path) -> Result<Box<dyn BufRead + Send>> {
+    Ok(Box::new(BufReader::new(File::open(path).with_context(|| format!("cannot open {}", path.display()))?)))
+}
+
+fn with_advice(error: anyhow::Error, process: &str) -> anyhow::Error {
+    match error.downcast_ref() {
+        Some(OpenDiskError::InUse { .. }) => anyhow!("{error:#}: stop {process} first"),
+        _ => error,
+    }
+}
+
+fn restore_from(
+    input: Box<dyn BufRead + Send>,
+    key: &ClusterKey,
+    matches: &ArgMatches,
+    data: &[PathBuf],
+) -> Result<()> {
+    let backup = BackupReader::open(input, key)?;
     let header = backup.header.clone();
     let process = if header.is_server { "the server" } else { "this node" };
     let order = RestoreOrder { data, name: matches.get_one("name"), replaces: matches.get_flag("replace") };
     let node = cairn_process::run_client(async |context| restore(&context, backup, &order).await);
-    let node = node.map_err(|error| match error.downcast_ref() {
-        Some(OpenDiskError::InUse { .. }) => anyhow!("{error:#}: stop {process} first"),
-        _ => error,
-    })?;
+    let node = node.map_err(|error| with_advice(error, process))?;
     println!("metadata member {} has the metadata of cluster {} as of {}", node.0, header.cluster, header.taken);
     println!("keys and certificates that were revoked after that time work again: revoke them again");
     let certificate = matches.get_one::<String>("name").map(|name| format!(" with the certificate of {name}"));

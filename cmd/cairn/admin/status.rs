@@ -3,7 +3,9 @@
 use std::fmt::{self, Write as _};
 
 use anyhow::{Result, bail};
-use cairn_admin_listener::{DiskLine, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, ShowStatus, StatusPage};
+use cairn_admin_listener::{
+    BackupLine, DiskLine, MemberLine, NodeLine, PoolLine, ProblemLine, ShardLine, ShowStatus, StatusPage,
+};
 use cairn_placement::disks_text;
 use cairn_text::output::{OutputFormat, gib, printable};
 use clap::{Arg, ArgAction, ArgMatches};
@@ -84,6 +86,7 @@ fn summary(page: &StatusPage, to: &mut String) -> fmt::Result {
     }
     page.pools.iter().try_for_each(|line| pool(line, to))?;
     may_fail::summary(page.may_fail.as_ref(), to)?;
+    page.backup.iter().try_for_each(|line| backup(line, to))?;
     if let Some(upgrade) = &page.upgrade {
         let state = if upgrade.can_roll_back {
             "the old release can still come back"
@@ -116,6 +119,14 @@ fn details(page: &StatusPage, to: &mut String) -> fmt::Result {
     writeln!(to, "blobs below full redundancy: {}", count(page.degraded_blobs))?;
     writeln!(to, "versions and parts with a fragment noted as lost: {}", count(page.degraded_versions))?;
     writeln!(to, "garbage rows to collect: {}", count(page.garbage_rows))
+}
+
+fn backup(line: &BackupLine, to: &mut String) -> fmt::Result {
+    match line.age_seconds.map(|seconds| seconds / 60) {
+        None => writeln!(to, "last backup: none"),
+        Some(minutes @ ..120) => writeln!(to, "last backup: {minutes} min ago"),
+        Some(minutes) => writeln!(to, "last backup: {} h ago", minutes / 60),
+    }
 }
 
 fn node(line: &NodeLine, to: &mut String) -> fmt::Result {

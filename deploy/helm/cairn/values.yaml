@@ -21,6 +21,7 @@ secrets:
   authority: ""  # with authority.pem (a key, then its certificate) and ca.crt (all trusted authorities)
 
 # Keys of docs/reference/settings.md, such as `log-format: json`. Each role ignores the keys of other roles.
+# In the mode `cluster`, set `backup-to: REMOTE/BUCKET` here for daily backups of the metadata.
 config: {}
 
 # The label of a machine that names its zone. Reading it needs a ClusterRole. "" turns zones and the ClusterRole off.

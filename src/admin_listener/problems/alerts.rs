@@ -26,6 +26,7 @@ const KINDS_OF_ALERTS: &[(&str, Kind)] = &[
     ("CairnLimitReached", Kind::LimitReached),
     ("CairnCertificateExpires", Kind::CertificateExpires),
     ("CairnUpgradeUnfinished", Kind::UpgradeUnfinished),
+    ("CairnBackupFailed", Kind::BackupFailed),
     ("CairnJobOverdue", Kind::JobOverdue),
     ("CairnJobFailsForBuckets", Kind::JobFails),
     ("CairnRestoreUnfinished", Kind::RestoreUnfinished),

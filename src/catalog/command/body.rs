@@ -542,7 +542,7 @@ commands! {
 
         /// Pauses or resumes a background job, or asks for a pass.
         97 => OrderJob(OrderJob),
-            shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
+            shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway, Operator],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: u64, handler: job::order;
 

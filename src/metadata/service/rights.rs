@@ -38,8 +38,10 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListVersions(_)
         | Query::LookupVersion(_) => &[Storage, Gateway],
         Query::FindBucket(_) => &[Metadata, Storage, Gateway],
-        Query::JobOrders => &[Storage, Gateway],
-        Query::ListJobReports(_) | Query::FindJobPlace(_) | Query::ListRuledBuckets(_) => &[Gateway],
+        // `cairn cluster upgrade finish` orders a backup, and waits for its report.
+        Query::JobOrders => &[Storage, Gateway, Operator],
+        Query::ListJobReports(_) => &[Gateway, Operator],
+        Query::FindJobPlace(_) | Query::ListRuledBuckets(_) => &[Gateway],
         Query::ListKeyStates(_) | Query::ListTombstones(_) | Query::ListJobPlaces(_) => &[Gateway],
         Query::RateLimits(_) | Query::UsagePeriods | Query::ListUsageLines(_) => &[Gateway],
         Query::DeletedBuckets(_) => &[Metadata],

@@ -38,6 +38,8 @@ pub enum WriteMode {
     NewPrivate,
     /// Creates the file, or replaces its content in place.
     Overwrite,
+    /// Adds to the end of an existing file.
+    Append,
 }
 
 /// The memory that an open [`Disk`] keeps for its next calls.
@@ -113,7 +115,7 @@ pub fn read_to_string(path: &Path) -> io::Result<String> {
     io::read_to_string(open(path)?)
 }
 
-/// Writes a whole file and syncs its content. Its name is durable after [`sync_names`].
+/// Writes to a file and syncs its content. Its name is durable after [`sync_names`].
 pub fn write(path: &Path, content: &[u8], mode: WriteMode) -> io::Result<()> {
     current().write(path, content, mode)
 }

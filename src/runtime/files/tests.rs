@@ -20,7 +20,7 @@ fn random_calls(root: &Path, seed: u64) -> Vec<String> {
     let mut random = Random::new(seed);
     let call = |number: usize| {
         let mut path = || -> PathBuf { (0..=random.index(2)).map(|_| ["a", "b", "c"][random.index(3)]).collect() };
-        let (one, other, kind) = (path(), path(), random.index(9));
+        let (one, other, kind) = (path(), path(), random.index(10));
         let (path, content, done) = (root.join(&one), number.to_string(), |()| String::new());
         let result = match kind {
             0 => files::write(&path, content.as_bytes(), WriteMode::NewPrivate).map(done),
@@ -31,6 +31,7 @@ fn random_calls(root: &Path, seed: u64) -> Vec<String> {
             5 => files::rename(&path, &root.join(&other)).map(done),
             6 => files::read_to_string(&path),
             7 => files::try_exists(&path).map(|exists| exists.to_string()),
+            8 => files::write(&path, content.as_bytes(), WriteMode::Append).map(done),
             _ => files::names(&path).and_then(Iterator::collect::<io::Result<Vec<_>>>).map(|mut names| {
                 names.sort();
                 format!("{names:?}")

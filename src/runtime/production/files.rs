@@ -32,6 +32,7 @@ impl FileSystem for RealFiles {
         let mut file = match mode {
             WriteMode::NewPrivate => OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?,
             WriteMode::Overwrite => File::create(path)?,
+            WriteMode::Append => OpenOptions::new().append(true).open(path)?,
         };
         file.write_all(content)?;
         file.sync_all()

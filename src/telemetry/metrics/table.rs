@@ -125,6 +125,7 @@ pub(super) const SECTIONS: &[Section] = &[
             ),
             gauge("cairn_impaired_groups", &[], "Placement groups with a missing disk."),
             gauge("cairn_garbage_rows", &[], "Deleted objects and parts whose space is still taken."),
+            gauge("cairn_backup_age_seconds", &[], "Age of the last automatic backup; absent if there is none."),
             gauge("cairn_job_overdue", &["name"], "1 if the background job is overdue, or lacks a replicator."),
             gauge("cairn_job_paused", &["name"], "1 if the job is paused."),
             gauge("cairn_job_failed_buckets", &["name"], "Buckets that the job cannot handle, up to 20."),

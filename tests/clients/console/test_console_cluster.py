@@ -230,3 +230,13 @@ def test_ten_open_consoles_share_the_surveys_of_an_idle_cluster(visit, own_clust
     for _ in range(3):
         first.page.wait_for_event("response", lambda response: bool(STATUS.search(response.url)), **LONG)
     assert 0 < surveys() - before <= (time.monotonic() - began) / 4 + 1
+
+
+@pytest.mark.faults
+def test_the_page_shows_the_age_of_the_last_backup(visit, own_server):
+    own_server.disk_count = 1
+    server = own_server.start()
+    backups = visit(server, "cluster").page.get_by_role("region", name="Metadata backups")
+    expect(backups).to_contain_text("There is no automatic backup yet", **LONG)
+    server.admin.show("job", "run", "backup", "--wait")
+    expect(backups).to_contain_text(re.compile(r"The last backup is \d+ s old"), **LONG)

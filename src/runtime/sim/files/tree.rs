@@ -91,8 +91,10 @@ impl Tree {
         let content = Bytes::copy_from_slice(content);
         match (self.entries.get_mut(path).map(|entry| &mut entry.content), mode) {
             (Some(_), WriteMode::NewPrivate) => return Err(ErrorKind::AlreadyExists.into()),
-            (Some(Content::Folder(_)), WriteMode::Overwrite) => return Err(ErrorKind::IsADirectory.into()),
+            (Some(Content::Folder(_)), _) => return Err(ErrorKind::IsADirectory.into()),
             (Some(Content::File(old)), WriteMode::Overwrite) => *old = content,
+            (Some(Content::File(old)), WriteMode::Append) => *old = [&old[..], &content[..]].concat().into(),
+            (None, WriteMode::Append) => return Err(ErrorKind::NotFound.into()),
             (None, _) => self.insert(path, Content::File(content)),
         }
         Ok(())

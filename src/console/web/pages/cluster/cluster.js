@@ -6,6 +6,7 @@ import { icon } from "../../ui/icon.js";
 import { empty, pageHead } from "../../ui/layout.js";
 import { notice } from "../../ui/notice.js";
 import { view } from "../../ui/view.js";
+import { backupsCard } from "./backups.js";
 import { capacityCard } from "./capacity.js";
 import { readFigures, renewStatus, statusFeed } from "./figures.js";
 import { healingCard, stuckCard } from "./healing.js";
@@ -56,6 +57,7 @@ function sections(figures, refresh) {
     heal && stuckCard(heal),
     nodesCard(figures, refresh),
     shardsCard(status),
+    backupsCard(status),
     jobsCard(status.jobs, refresh),
   ];
 }

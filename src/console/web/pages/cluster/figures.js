@@ -19,10 +19,12 @@ import { sleep } from "../../lib/tasks.js";
  * @typedef {{without_loss: Margin, without_pause: Margin}} Tolerance
  * @typedef {{disks: Tolerance, nodes: Tolerance, zones: Tolerance}} MayFail
  * @typedef {{class: string, geometry: string, across: string, disks: number[], takes_writes: boolean}} Pool
+ * @typedef {{to: string | null, taken: string | null, age_seconds: number | null, bytes: number | null,
+ *   files: string[]}} Backup
  * @typedef {{cluster: string | null, nodes: NodeLine[], disks: DiskLine[], shards: Shard[], pools: Pool[], jobs: Job[],
  *   degraded_blobs: number | null, may_fail: MayFail | null, problems: {kind: string, text: string}[],
  *   notices: {kind: string, text: string}[],
- *   upgrade: {release: string, can_roll_back: boolean} | null}} Status
+ *   upgrade: {release: string, can_roll_back: boolean} | null, backup: Backup | null}} Status
  * @typedef {{disk: number, node: number, node_name: string, directory: string, state: string, label: string,
  *   missing_minutes: number | null, places: number, places_not_whole: number, successors: number, unchecked: boolean,
  *   holds_metadata: boolean, awaits_restore: boolean}} DiskSummary

@@ -13,6 +13,7 @@ import { table } from "../../ui/table.js";
 
 /** @type {Record<string, string>} */
 const PURPOSES = {
+  backup: "Backs up the metadata every day",
   collect: "Frees the space of deleted objects",
   events: "Reports refused and lost events",
   journal: "Writes the journals of buckets",

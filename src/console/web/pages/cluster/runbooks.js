@@ -185,7 +185,7 @@ export const RUNBOOKS = {
   backup_failed: {
     title: "The metadata has no recent backup",
     short: "Backup failed",
-    manual: "backup.md#Take a backup",
+    manual: "runbooks.md#CairnBackupFailed",
     steps: ["Mend the named cause.", "Then run `cairn admin job run backup --wait`."],
   },
   tier_unavailable: {

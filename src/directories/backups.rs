@@ -1,0 +1,87 @@
+//! Names and finds the files of automatic backups. A restore has no metadata, so the name says all that it must know.
+
+use std::cmp::Reverse;
+use std::path::{Path, PathBuf};
+
+use cairn_runtime::files;
+use cairn_types::{ClusterId, UnixMillis};
+
+use crate::{AUTO_BACKUPS, added_directories};
+
+/// A complete file of an automatic backup.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct BackupFile {
+    pub cluster: ClusterId,
+    pub path: PathBuf,
+}
+
+/// Returns the name of a new backup. The names of one cluster sort by time. `random` keeps the files of a cluster apart
+/// from those of its copies.
+pub fn file_name(cluster: ClusterId, taken: UnixMillis, random: u32) -> String {
+    let seconds = taken.to_basic_iso();
+    format!("cairn-{cluster}-{}.{:03}Z-{random:08x}.backup", seconds.trim_end_matches('Z'), taken.0 % 1_000)
+}
+
+/// Returns the name that a file has until it is complete.
+pub fn partial_name(name: &str) -> String {
+    format!("{name}.partial")
+}
+
+/// Returns the backups in these data directories and in those that were added by command, the newest first.
+pub fn in_data_directories(data: &[PathBuf]) -> Vec<BackupFile> {
+    let added = data.iter().flat_map(|directory| added_directories(directory).unwrap_or_default());
+    in_folders(data.iter().cloned().chain(added).map(|directory| directory.join(AUTO_BACKUPS)))
+}
+
+/// Returns the backups in these folders, those of each cluster with the newest first. Skips unreadable folders.
+pub fn in_folders(folders: impl IntoIterator<Item = PathBuf>) -> Vec<BackupFile> {
+    let mut found: Vec<_> = folders.into_iter().flat_map(|folder| in_folder(&folder)).collect();
+    found.sort_by_cached_key(|file| (Reverse(file.path.file_name().map(ToOwned::to_owned)), file.path.clone()));
+    found.dedup();
+    found
+}
+
+fn in_folder(folder: &Path) -> Vec<BackupFile> {
+    let names = files::names(folder).into_iter().flatten().map_while(Result::ok);
+    names
+        .filter_map(|name| Some(BackupFile { cluster: cluster_of(name.to_str()?)?, path: folder.join(name) }))
+        .collect()
+}
+
+/// Returns the cluster in a name from [`file_name`]; `None` for any other name.
+fn cluster_of(name: &str) -> Option<ClusterId> {
+    let parts: Vec<_> = name.strip_prefix("cairn-")?.strip_suffix(".backup")?.split('-').collect();
+    let [cluster, time, random] = parts[..] else { return None };
+    let shape: String = time.chars().map(|letter| if letter.is_ascii_digit() { '0' } else { letter }).collect();
+    ClusterId::parse(cluster).filter(|_| shape == "00000000T000000.000Z" && random.len() == 8)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_runtime::files::WriteMode;
+    use cairn_types::BucketName;
+
+    use super::{AUTO_BACKUPS, ClusterId, UnixMillis, file_name, files, in_data_directories, partial_name};
+
+    #[test]
+    fn complete_backups_are_found_with_the_newest_first() {
+        let made = tempfile::tempdir().unwrap();
+        let data = ["a", "b", "gone"].map(|name| made.path().join(name));
+        let name = |millis, random| file_name(ClusterId([7; 16]), UnixMillis(millis), random);
+        let put = |disk: usize, name: &str| {
+            let path = data[disk].join(AUTO_BACKUPS).join(name);
+            files::create_dir_all(path.parent().unwrap()).unwrap();
+            files::write(&path, b"", WriteMode::NewPrivate).unwrap();
+            path
+        };
+        let expected = [put(0, &name(1_010, 1)), put(1, &name(1_010, 1)), put(1, &name(1_002, 2)), put(0, &name(9, 3))];
+        put(0, &partial_name(&name(5_000, 4)));
+        put(0, &format!("cairn-{}-mine-00000000.backup", ClusterId([7; 16])));
+        assert_eq!(Vec::from_iter(in_data_directories(&data).into_iter().map(|file| file.path)), expected);
+    }
+
+    #[test]
+    fn minio_mode_cannot_take_the_folder_for_a_bucket() {
+        assert!(BucketName::parse(AUTO_BACKUPS).is_err());
+    }
+}

@@ -1,0 +1,213 @@
+//! Gives folders and the buckets of remotes one interface, and copies the metadata into them.
+
+use anyhow::{Context as _, Result, anyhow};
+use bytes::Bytes;
+use cairn_config::BackupPlace;
+use cairn_directories::backups::partial_name;
+use cairn_remotes::{Call, Fault, ObjectName, RemoteBucket, Remotes};
+use cairn_runtime::boxed;
+use cairn_runtime::files::WriteMode;
+use http::Method;
+
+use super::folder::{Folder, OwnDisks};
+use super::limits::{PART_BYTES_MIN, PARTS_EXPECTED_MAX};
+
+pub(super) struct Place {
+    /// The place in the form of `backup-to`.
+    pub(super) text: String,
+    store: Store,
+}
+
+enum Store {
+    Folder(Folder),
+    /// A bucket, and the prefix of the keys.
+    Bucket(RemoteBucket, String),
+}
+
+impl From<Folder> for Place {
+    fn from(folder: Folder) -> Self {
+        Self { text: folder.path.display().to_string(), store: Store::Folder(folder) }
+    }
+}
+
+impl Place {
+    /// `mount_point` is the one on which a folder was last seen.
+    #[boxed]
+    pub(super) async fn open(text: &str, mount_point: &str, own: &OwnDisks, remotes: &Remotes) -> Result<Self> {
+        let store = match BackupPlace::parse(text).map_err(anyhow::Error::msg)? {
+            BackupPlace::Folder(path) => Store::Folder(Folder::new(path, mount_point, own)),
+            BackupPlace::Bucket { remote, bucket, prefix } => {
+                Store::Bucket(remotes.bucket(&remote, &bucket).await?, prefix)
+            }
+        };
+        Ok(Self { text: text.to_owned(), store })
+    }
+
+    pub(super) fn folder(&self) -> Option<&Folder> {
+        if let Store::Folder(folder) = &self.store { Some(folder) } else { None }
+    }
+
+    /// Returns whether the place has the complete backup.
+    #[boxed]
+    pub(super) async fn has(&self, name: &str) -> Result<bool> {
+        match &self.store {
+            Store::Folder(folder) => folder.has(name).await,
+            Store::Bucket(bucket, prefix) => match bucket.head(ObjectName::latest(&format!("{prefix}{name}"))).await {
+                Err(error) if error.fault() == Fault::Missing => Ok(false),
+                found => Ok(found.map(|_| true)?),
+            },
+        }
+    }
+
+    /// Removes a complete backup. Returns `false` if a folder did not have it.
+    #[boxed]
+    pub(super) async fn remove(&self, name: &str) -> Result<bool> {
+        match &self.store {
+            Store::Folder(folder) => folder.remove(name).await,
+            Store::Bucket(bucket, prefix) => {
+                match bucket.send(&Call::new(Method::DELETE, &format!("{prefix}{name}"))).await {
+                    Err(error) if error.fault() != Fault::Missing => Err(error.into()),
+                    _ => Ok(true),
+                }
+            }
+        }
+    }
+
+    /// Removes the partial file or the open upload of a backup.
+    #[boxed]
+    pub(super) async fn discard(&self, name: &str) -> Result<()> {
+        match &self.store {
+            Store::Folder(folder) => folder.remove(&partial_name(name)).await.map(drop),
+            Store::Bucket(bucket, prefix) => Ok(bucket.abort_uploads(&format!("{prefix}{name}")).await?),
+        }
+    }
+}
+
+/// The copies of a backup that is being written. A place that fails is left behind, and the others go on.
+pub(super) struct Copies<'a> {
+    name: &'a str,
+    copies: Vec<OneCopy<'a>>,
+    /// The bytes so far.
+    pub(super) bytes: u64,
+    part_bytes: usize,
+    /// The error of the copy that has just been left behind.
+    failure: Option<anyhow::Error>,
+}
+
+struct OneCopy<'a> {
+    place: &'a Place,
+    upload: Upload,
+}
+
+/// The state of a copy in a bucket. A backup that is smaller than a part is sent in one request.
+#[derive(Default)]
+struct Upload {
+    unsent: Vec<u8>,
+    id: Option<String>,
+    etags: Vec<String>,
+}
+
+impl<'a> Copies<'a> {
+    pub(super) fn new(places: &'a [Place], name: &'a str, expected_bytes: u64) -> Self {
+        let copies = places.iter().map(|place| OneCopy { place, upload: Upload::default() }).collect();
+        let part_bytes = (expected_bytes / PARTS_EXPECTED_MAX).max(PART_BYTES_MIN) as usize;
+        Self { name, copies, bytes: 0, part_bytes, failure: None }
+    }
+
+    /// Fails if no copy is left.
+    #[boxed]
+    pub(super) async fn append(&mut self, bytes: Bytes) -> Result<()> {
+        let mode = if self.bytes == 0 { WriteMode::NewPrivate } else { WriteMode::Append };
+        self.bytes += bytes.len() as u64;
+        for mut copy in std::mem::take(&mut self.copies) {
+            let written = match &copy.place.store {
+                Store::Folder(folder) => folder.write(self.name, bytes.clone(), mode).await,
+                Store::Bucket(bucket, prefix) => {
+                    copy.upload.unsent.extend_from_slice(&bytes);
+                    copy.upload.send_full_parts(bucket, &format!("{prefix}{}", self.name), self.part_bytes).await
+                }
+            };
+            self.keep_if(written, copy).await;
+        }
+        self.check()
+    }
+
+    /// Gives each copy its final name.
+    #[boxed]
+    pub(super) async fn finish(&mut self) -> Result<()> {
+        for mut copy in std::mem::take(&mut self.copies) {
+            let finished = match &copy.place.store {
+                Store::Folder(folder) => folder.publish(self.name).await,
+                Store::Bucket(bucket, prefix) => copy.upload.finish(bucket, &format!("{prefix}{}", self.name)).await,
+            };
+            self.keep_if(finished, copy).await;
+        }
+        self.check()
+    }
+
+    /// Returns the places that have not failed.
+    pub(super) fn places(&self) -> Vec<String> {
+        self.copies.iter().map(|copy| copy.place.text.clone()).collect()
+    }
+
+    async fn keep_if(&mut self, outcome: Result<()>, copy: OneCopy<'a>) {
+        match outcome.with_context(|| copy.place.text.clone()) {
+            Ok(()) => self.copies.push(copy),
+            Err(error) => {
+                // The other copy may need the space. If this call fails, the list still has the place.
+                if copy.place.folder().is_some() {
+                    let _ = copy.place.discard(self.name).await;
+                }
+                self.failure = Some(error);
+            }
+        }
+    }
+
+    fn check(&mut self) -> Result<()> {
+        let failure = self.failure.take();
+        if self.copies.is_empty() {
+            return Err(failure.unwrap_or_else(|| anyhow!("the backup has no place")));
+        }
+        if let Some(error) = failure {
+            tracing::warn!("a backup of the metadata goes on with one copy: {error:#}");
+        }
+        Ok(())
+    }
+}
+
+impl Upload {
+    /// Some servers demand that all parts but the last have the same size.
+    async fn send_full_parts(&mut self, bucket: &RemoteBucket, key: &str, part_bytes: usize) -> Result<()> {
+        while self.unsent.len() > part_bytes {
+            let rest = self.unsent.split_off(part_bytes);
+            let part = std::mem::replace(&mut self.unsent, rest);
+            self.send_part(bucket, key, part.into()).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the id of the upload.
+    #[boxed]
+    async fn send_part(&mut self, bucket: &RemoteBucket, key: &str, part: Bytes) -> Result<String> {
+        let upload = match &self.id {
+            Some(id) => bucket.upload(key, id),
+            None => bucket.begin(Call::new(Method::POST, key)).await?,
+        };
+        self.id = Some(upload.id().to_owned());
+        let etag = upload.put_part(&upload.part(self.etags.len() as u64 + 1).body_with_md5(part)).await?;
+        self.etags.push(etag);
+        Ok(upload.id().to_owned())
+    }
+
+    async fn finish(&mut self, bucket: &RemoteBucket, key: &str) -> Result<()> {
+        let rest = Bytes::from(std::mem::take(&mut self.unsent));
+        if self.id.is_none() {
+            bucket.send(&Call::new(Method::PUT, key).body_with_md5(rest)).await?;
+            return Ok(());
+        }
+        let id = self.send_part(bucket, key, rest).await?;
+        let completion = bucket.upload(key, &id).completion(Call::new(Method::POST, key), &self.etags);
+        bucket.element(&completion, "CompleteMultipartUploadResult").await?;
+        Ok(())
+    }
+}
