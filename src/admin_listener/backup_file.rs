@@ -8,9 +8,9 @@ use std::io::{BufRead, ErrorKind, Read as _};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
-use cairn_encryption::{UnwrapError, WrappingKey};
+use cairn_encryption::{KeyRing, UnwrapError, WrappingKey};
 use cairn_metadata::{BackupHeader, BackupPiece};
-use cairn_model::ClusterKey;
+use cairn_model::{ClusterKey, SingleKey};
 use cairn_runtime::Entropy;
 use cairn_types::record::Record;
 
@@ -27,7 +27,7 @@ const CUT_OFF: &str = "the backup is cut off: its end is missing";
 
 /// Makes the bytes of a backup file.
 pub struct BackupEncoder {
-    key: WrappingKey,
+    key: KeyRing,
     entropy: Entropy,
 }
 
@@ -56,7 +56,7 @@ impl BackupEncoder {
 /// Reads a backup in one pass, so that it can come through a pipe.
 pub struct BackupReader<R> {
     input: R,
-    key: WrappingKey,
+    key: KeyRing,
     pub header: BackupHeader,
 }
 
@@ -66,11 +66,10 @@ impl<R: BufRead> BackupReader<R> {
         let version = u16::from_le_bytes(read_array(&mut input)?);
         ensure!(version == VERSION, "the backup has version {version}: restore it with the release that made it");
         let key = key.wrapping(KEY_PURPOSE);
-        let header = match key.unwrap(&[b"header"], &read_block(&mut input)?) {
+        let block = read_block(&mut input)?;
+        let header = match key.unwrap(&[b"header"], &block) {
             Ok(plain) => BackupHeader::decode(Bytes::copy_from_slice(&plain))?,
-            Err(UnwrapError::OtherKey) => {
-                bail!("the backup was made with another cluster key: use the key of the backup's cluster")
-            }
+            Err(UnwrapError::OtherKey) => bail!("the backup was made with {}", other_key(&block)),
             Err(UnwrapError::Form | UnwrapError::Damaged) => bail!("the backup is damaged: its header was changed"),
         };
         Ok(Self { input, key, header })
@@ -82,10 +81,34 @@ impl<R: BufRead> BackupReader<R> {
         if self.input.fill_buf()?.is_empty() {
             return Ok(None);
         }
-        let plain = self.key.unwrap(&[b"piece", &self.header.id.to_le_bytes()], &read_block(&mut self.input)?);
+        let block = read_block(&mut self.input)?;
+        let plain = self.key.unwrap(&[b"piece", &self.header.id.to_le_bytes()], &block);
+        ensure!(
+            plain.as_ref().err() != Some(&UnwrapError::OtherKey),
+            "the backup is damaged, or was made during a rotation and also needs {}. A key file may hold both keys",
+            other_key(&block)
+        );
         let plain = plain.ok().context("the backup is damaged: a block was changed, or comes from another backup")?;
         Ok(Some(BackupPiece::decode(Bytes::copy_from_slice(&plain))?))
     }
+}
+
+/// Returns the mark that the blocks of a backup carry if `key` has encrypted them. The mark is not the key's id.
+pub fn backup_mark(key: &SingleKey) -> String {
+    hexadecimal(key.wrapping(KEY_PURPOSE).id())
+}
+
+/// Describes the key that a block needs.
+fn other_key(block: &[u8]) -> String {
+    format!(
+        "another cluster key, which has the backup mark {}. Use the key that the cluster had at the time of the \
+         backup: `cairn admin cluster-key rotate` and `show` print the mark of each key",
+        hexadecimal(WrappingKey::id_of(block).unwrap_or_default())
+    )
+}
+
+fn hexadecimal(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn read_block(input: &mut impl BufRead) -> Result<Vec<u8>> {

@@ -47,10 +47,12 @@ impl Call<'_> {
     }
 
     pub(crate) async fn run_procedure<P: Procedure>(self) -> AdminAnswer {
-        let about = String::from_utf8_lossy(self.body);
+        let about = if P::HAS_SECRET { "a secret".into() } else { String::from_utf8_lossy(self.body) };
         self.procedure_begins(&about);
         let outcome = match P::parse(self.body) {
             Ok(procedure) => procedure.run(self.parts).await,
+            // The parser's message may quote the body.
+            Err(_) if P::HAS_SECRET => Err(ProcedureError::invalid("the request is not valid")),
             Err(error) => Err(ProcedureError::invalid(format!("the request is not valid: {error}"))),
         };
         match outcome {

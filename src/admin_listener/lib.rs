@@ -40,6 +40,10 @@ pub use may_fail::{MarginLine, MayFail, ToleranceLine};
 pub use pages::{ShowHealing, ShowStatus};
 pub use port::{AdminPort, PortGuest};
 pub use procedures::{
+    AddClusterKey, AdvanceKeyRotation, BeginKeyRotation, CancelKeyRotation, ClusterKeyLine, ClusterKeyPage,
+    ClusterKeyState, KeyChanger, ShowClusterKey,
+};
+pub use procedures::{
     AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobLine, JobList, ListJobs, LostLine, MetadataNodes,
     MetadataPlace, PauseJob, ProcedureError, ProcessParts, ReadBackup, RemoveMetadataNode, RestoreReport, ResumeJob,
     RunJob, Verify,

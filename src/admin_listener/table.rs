@@ -132,6 +132,18 @@ routes! {
         /// Removes the directory.
         POST "/admin/v1/ldap/unset", Administrator, Perform(ldap::UnsetLdap);
     }
+    "The cluster key" {
+        /// Lists the ids of the cluster keys, and the processes for which a rotation waits.
+        POST "/admin/v1/cluster-key/show", Viewer, Procedure(procedures::ShowClusterKey);
+        /// Announces a new cluster key.
+        POST "/admin/v1/cluster-key/begin", Administrator, Procedure(procedures::BeginKeyRotation);
+        /// Switches to the announced key once all processes have it, and ends the rotation.
+        POST "/admin/v1/cluster-key/advance", Administrator, Procedure(procedures::AdvanceKeyRotation);
+        /// Withdraws the announced key.
+        POST "/admin/v1/cluster-key/cancel", Administrator, Procedure(procedures::CancelKeyRotation);
+        /// Stores a key for decrypting, such as a lost key that has turned up.
+        POST "/admin/v1/cluster-key/add", Administrator, Procedure(procedures::AddClusterKey);
+    }
     "KMS keys" {
         /// Creates a KMS key.
         POST "/admin/v1/kms/create", Administrator, Perform(kms::CreateKmsKey);

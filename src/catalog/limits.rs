@@ -219,6 +219,9 @@ pub const DISKS_NOTED_MAX: usize = 1_024;
 /// limit keeps the list within 50 KB.
 pub const REVOKED_CERTIFICATES_MAX: usize = 1_024;
 
+/// Largest record of the cluster keys, in bytes. It has room for 200 earlier keys and the reports of 1,500 processes.
+pub const CLUSTER_KEYS_BYTES_MAX: usize = 64 << 10;
+
 /// Longest serial number of a certificate: 20 bytes in hexadecimal (RFC 5280).
 pub const SERIAL_BYTES_MAX: usize = 40;
 

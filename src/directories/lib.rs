@@ -9,6 +9,7 @@
 //! restoring/   the member that `cairn admin metadata restore` is building
 //! converting/  the member that a conversion from format 0 is building
 //! metadata-format-0/, rows-format-0/  the member that was here before that conversion; nothing reads it
+//! cluster-key  in `cairn server`: a copy of the cluster key; `cluster-key.kept` has earlier keys
 //! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
 //! revoked      in a metadata or storage node: the serial numbers of revoked certificates, one on each line
 //! given-up     in a storage node: the ids of the metadata members that are excluded for good, one on each line
@@ -42,6 +43,7 @@ use cairn_runtime::limits::DISK_POOL_BYTES;
 use cairn_tls::{Identity, Refusals, Serial};
 use cairn_types::{Address, NodeId};
 
+pub use crate::cluster_key::holds_cluster_key;
 use crate::credentials::ROOT_PAIR_FILE;
 
 pub const FRAGMENTS: &str = "fragments";
@@ -84,6 +86,7 @@ pub const OWN_NAMES: &[&str] = &[
     CONVERTING,
     AUTO_BACKUPS,
     CLUSTER_KEY_FILE,
+    "cluster-key.kept",
     ROOT_PAIR_FILE,
 ];
 

@@ -22,12 +22,14 @@
 mod body_cipher;
 mod customer;
 mod derive;
+mod key_ring;
 mod lengths;
 mod sealing_key;
 mod wrapping_key;
 
 pub use body_cipher::{BodyCipher, Damaged, Opener, Sealer, Span};
 pub use customer::{DerivedCustomerKey, WrongCustomerKey};
+pub use key_ring::{KeyRing, OtherKey, RingKeys};
 pub use lengths::{Layers, SEGMENT_BYTES, SegmentLengths};
 pub use sealing_key::{ChecksumKey, EncryptionId, PartSalt, SealingKey, SecretError};
 pub use wrapping_key::{UnwrapError, WRAP_NONCE_BYTES, WrappingKey};

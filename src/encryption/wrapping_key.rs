@@ -78,6 +78,20 @@ impl WrappingKey {
         opened.map(Zeroizing::new).map_err(|_| UnwrapError::Damaged)
     }
 
+    /// Returns the id that everything wrapped with this key carries. The id reveals nothing about the key.
+    pub fn id(&self) -> &[u8] {
+        &self.id
+    }
+
+    /// Returns the id of the key that the result of [`WrappingKey::wrap`] names, without verifying anything.
+    pub fn id_of(wrapped: &[u8]) -> Option<&[u8]> {
+        wrapped.get(1..=KEY_ID_BYTES)
+    }
+
+    pub(crate) fn has_wrapped(&self, wrapped: &[u8]) -> bool {
+        Self::id_of(wrapped) == Some(self.id())
+    }
+
     /// Returns the nonce in the result of [`WrappingKey::wrap`], without verifying anything.
     pub fn nonce_of(wrapped: &[u8]) -> Option<[u8; WRAP_NONCE_BYTES]> {
         wrapped.get(1 + KEY_ID_BYTES..)?.first_chunk().copied()

@@ -217,3 +217,10 @@ pub const DELIVERY_WAIT_MAX: Duration = Duration::from_secs(60);
 pub const DELIVERY_ATTEMPTS_MAX: u32 = 8;
 /// Pause after the first failed attempt of a delivery. It doubles each time, so all pauses take 13 s.
 pub const DELIVERY_PAUSE: Duration = Duration::from_millis(100);
+
+/// A cluster with this many earlier cluster keys refuses a further rotation. Every process keeps them all, and a read
+/// from a tier tries them in turn, with about 20 µs for each. A lost key can still be replaced.
+pub const KEY_ROTATIONS_MAX: usize = 100;
+/// A session token under an earlier cluster key must expire within this time after the rotation: the longest session,
+/// and an hour for slow processes and wrong clocks. Otherwise a thief of the old key could make tokens for ever.
+pub const OLD_TOKEN_LIFE_MAX: Duration = Duration::from_secs((7 * 24 + 1) * 3_600);

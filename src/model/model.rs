@@ -92,7 +92,7 @@ impl Model {
         let targets =
             Targets::new(context.clone(), objects.session().clone(), &cluster_key, settings.outbound_allow.clone());
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
-        let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog));
+        let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog), &cluster_key);
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
         let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key), cluster);
         let buckets = Arc::new(Buckets::new(metadata.clone()));

@@ -11,7 +11,7 @@ use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::{FindBucket, FindIdentityDocument, ListIdentityDocuments, TypedQuery};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, ReaderKind};
-use cairn_encryption::WrappingKey;
+use cairn_encryption::KeyRing;
 use cairn_http_client::OutboundAllow;
 use cairn_metadata::{MetadataError, Route, WriterSession};
 use cairn_runtime::{Context, Instant, boxed};
@@ -94,7 +94,7 @@ impl StoredTarget {
 pub struct Targets {
     context: Context,
     session: WriterSession,
-    key: WrappingKey,
+    key: KeyRing,
     outbound_allow: OutboundAllow,
     root: OnceCell<CanonicalId>,
     stored: Cache,

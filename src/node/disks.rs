@@ -9,9 +9,11 @@ use bytes::Bytes;
 use cairn_config::DiskLimits;
 use cairn_directories as directories;
 use cairn_directories::CLUSTER_KEY_FILE;
-use cairn_directories::{credentials, release};
+use cairn_directories::cluster_key::copy_cluster_key;
+use cairn_directories::release;
 use cairn_fragments::{DiskIdentity, FragmentStore, OnFence, OpenStoreError, StoreOptions, StoreRecovered};
 use cairn_metadata::MetadataClient;
+use cairn_model::ClusterKey;
 use cairn_runtime::disk::{Disk, is_shortage};
 use cairn_runtime::production::{KvBudget, KvProfile};
 use cairn_runtime::{Context, Instant, files};
@@ -32,8 +34,8 @@ pub(crate) struct MountOptions {
     pub cluster: ClusterId,
     pub node: NodeId,
     pub node_claim: Bytes,
-    /// The text of the cluster key file. If it is set, each disk keeps a copy of that file.
-    pub cluster_key: Option<String>,
+    /// Set if each disk keeps a copy of the cluster key.
+    pub cluster_key: Option<ClusterKey>,
     /// `None` if the size of each device decides.
     pub segment_bytes: Option<u64>,
     pub limits: DiskLimits,
@@ -66,9 +68,11 @@ pub(super) async fn prepare_directory(
         let fragments = directories::open_with_pool(directory, directories::FRAGMENTS, pool_bytes)?;
         directories::keep_node_claim(directory, &node_claim)?;
         directories::keep_added_directories(directory, &added)?;
-        let key_file = directory.join(CLUSTER_KEY_FILE);
-        if let Some(text) = cluster_key.filter(|_| !files::exists(&key_file)) {
-            credentials::write_private(&key_file, &text)?;
+        // A full or read-only disk with an outdated copy must still open. The `KeyKeeper` warns, and tries again.
+        if let Some(Err(error)) = cluster_key.map(|key| copy_cluster_key(directory, &key))
+            && !files::exists(&directory.join(CLUSTER_KEY_FILE))
+        {
+            return Err(error);
         }
         let device_number = files::id(&directory.join(directories::FRAGMENTS))?.device;
         Ok(PreparedDirectory { claim, device_number, fragments })

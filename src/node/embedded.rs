@@ -19,7 +19,9 @@ use cairn_admin_listener::{AdminListener, MetadataPlace};
 use cairn_catalog::rows::ClusterRow;
 use cairn_config::{MemberSettings, MemoryBudget, RootPairUse, ServerConfig};
 use cairn_directories::CLUSTER_KEY_FILE;
-use cairn_directories::cluster_key::{ClusterKeySource, check_cluster_key, known_cluster_key};
+use cairn_directories::cluster_key::{
+    ClusterKeySource, LOST_KEY_ADVICE, known_cluster_key, unlock_cluster_key, with_lost_key_advice,
+};
 use cairn_directories::credentials::{self, ROOT_PAIR_FILE, RootPair};
 use cairn_metadata::limits::REPLACE_AFTER;
 use cairn_metadata::{MetadataClient, MetadataCopies};
@@ -27,6 +29,7 @@ use cairn_model::ClusterKey;
 use cairn_repair::{Healer, HealerSettings, grow_map};
 use cairn_runtime::{Context, Instant, OnExit, boxed, files};
 
+use super::cluster_key::KeyPlace;
 use super::directory_use::{Content, ExaminedDirectory};
 use super::disks::MountOptions;
 use super::examine::examine;
@@ -62,11 +65,11 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
         process.metadata.name_key_file(&file);
     }
 
-    let (members, cluster, key_source) = if is_first {
+    let (members, cluster, key) = if is_first {
         first_start(&process, &config, &mut listeners, root?).await?
     } else {
         let key_source = cluster_key_source(&config, &data)?;
-        let key = key_source.read(&context.entropy)?;
+        key_source.read(&context.entropy).map_err(with_lost_key_advice)?;
         let convert = Box::pin(convert_format_0(&context, &data, &key_source));
         AdminListener::refuse_during(&context, &listeners.admin, "the server converts its metadata\n", convert).await?;
         let opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
@@ -74,18 +77,20 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
         let reason = waiting_reason(&process.metadata);
         let (members, cluster) =
             AdminListener::refuse_with_reasons_during(&context, &listeners.admin, reason, open).await?;
-        check_cluster_key(&cluster, &key)?;
         if data.iter().any(|one| one.cluster().is_none()) {
             // Examine the directories again. During the wait for the metadata, a disk may have been mounted, or a slow
             // disk may have answered.
             data = examine(&config.data).await?;
         }
+        // Read the key again: a disk that was mounted meanwhile may be the only one with the present key.
+        let key = cluster_key_source(&config, &data)?.read(&context.entropy)?;
+        unlock_cluster_key(&cluster, &key)?;
         let given = root.as_ref().ok().and_then(Option::as_ref);
         settle_root_pairs(&context, &members.client, &config, &mut listeners, &cluster, &key, given).await?;
         warn_of_ignored(&members.client, &config, &cluster, &key, root, deadline(&context)).await;
-        (members, cluster, key_source)
+        (members, cluster, key)
     };
-    serve(process, config, OpenedCluster { listeners, data, members, cluster, key_source }).await
+    serve(process, config, OpenedCluster { listeners, data, members, cluster, key }).await
 }
 
 /// Returns the answer of the admin port while the server waits for its metadata.
@@ -121,12 +126,13 @@ struct OpenedCluster {
     data: Vec<ExaminedDirectory>,
     members: Arc<Members>,
     cluster: ClusterRow,
-    key_source: ClusterKeySource,
+    key: ClusterKey,
 }
 
 async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> Result<Stop> {
     let context = process.context.clone();
-    let OpenedCluster { listeners, data, members, cluster, key_source } = parts;
+    let OpenedCluster { listeners, data, members, cluster, key } = parts;
+    let configured_key = config.s3.data_path.cluster_key_source()?;
     let profile = register::profile("server", config.s3.listen.to_string(), &["storage", "gateway"], "");
     let registered =
         register_node(&context, &members.client, cluster.cluster, &data, profile, deadline(&context)).await?;
@@ -138,7 +144,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         cluster: cluster.cluster,
         node: registered.node,
         node_claim: registered.claim,
-        cluster_key: key_to_copy(&config, &key_source)?,
+        cluster_key: configured_key.is_none().then(|| key.clone()),
         segment_bytes: config.segment_bytes,
         limits: config.disk_limits,
     };
@@ -162,7 +168,8 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         cluster: cluster.cluster,
         node: registered.node,
         region: cluster.region_name.clone(),
-        cluster_key: key_source.read(&context.entropy)?,
+        cluster_key: key,
+        key_place: configured_key.map_or_else(|| KeyPlace::Disks(Arc::clone(&disks)), KeyPlace::Configured),
         local: Some(Arc::clone(&disks)),
         settings: config.s3.clone(),
         metadata: MetadataPlace::OwnDisks,
@@ -214,7 +221,7 @@ async fn first_start(
     config: &ServerConfig,
     listeners: &mut Listeners,
     given: Option<RootPair>,
-) -> Result<(Arc<Members>, ClusterRow, ClusterKeySource)> {
+) -> Result<(Arc<Members>, ClusterRow, ClusterKey)> {
     let (context, sizes) = (&process.context, process.platform.sizes());
     if let Some(pair) = &given {
         weak_secrets::check(pair, config, listeners)?;
@@ -239,7 +246,7 @@ async fn first_start(
     let founding = Founding { cluster, region: config.region.clone(), data_shards, founders, root: &root, key: &key };
     let cluster = founding::found_cluster(context, &members.client, founding, deadline(context)).await?;
     tracing::info!("made the new cluster {} with {} disks", cluster.cluster, config.data.len());
-    Ok((members, cluster, key_source))
+    Ok((members, cluster, key))
 }
 
 /// Returns the root key pair in the directories, or generates one and writes it to the first directory. The file is
@@ -284,19 +291,10 @@ fn cluster_key_source(config: &ServerConfig, data: &[ExaminedDirectory]) -> Resu
         None => known_cluster_key(&readable(data)).with_context(|| {
             format!(
                 "no directory contains the file {CLUSTER_KEY_FILE}. Restore it from a copy, or name a copy with \
-                 --cluster-key-file"
+                 --cluster-key-file. {LOST_KEY_ADVICE}"
             )
         }),
     }
-}
-
-/// Returns the text of the cluster key file, so that each disk can keep a copy. Returns `None` if the operator has set
-/// `cluster-key` or `cluster-key-file`: the key is then not copied to the disks.
-fn key_to_copy(config: &ServerConfig, source: &ClusterKeySource) -> Result<Option<String>> {
-    let (ClusterKeySource::File(file), None) = (source, config.s3.data_path.cluster_key_source()?) else {
-        return Ok(None);
-    };
-    files::read_to_string(file).map(Some).with_context(|| format!("cannot read {}", file.display()))
 }
 
 /// Checks the secret keys of the root account of an existing cluster. Whether a weak secret is accepted depends on the

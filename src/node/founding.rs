@@ -5,7 +5,7 @@ use bytes::Bytes;
 use cairn_catalog::command::InitCluster;
 use cairn_catalog::query::ListGarbage;
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, ClusterRow, NodeProfile};
-use cairn_directories::cluster_key::check_cluster_key;
+use cairn_directories::cluster_key::unlock_cluster_key;
 use cairn_directories::credentials::RootPair;
 use cairn_directories::hex;
 use cairn_metadata::{Founder, MetadataClient, NewCluster, Route, create_cluster, draw_region_number};
@@ -54,7 +54,7 @@ pub async fn found_cluster(
     create_cluster(client, new, deadline).await.context("cannot make the cluster")?;
     wait_for_leaders(client, deadline).await.context("the shards of the new cluster do not answer")?;
     let cluster = register::cluster(context, client, deadline).await?;
-    check_cluster_key(&cluster, key)?;
+    unlock_cluster_key(&cluster, key)?;
     if !root_key::is_valid(client, key, root, deadline).await? {
         root_key::give(context, client, key, root, deadline).await?;
     }

@@ -10,13 +10,14 @@ use cairn_admin_listener::{AdminListener, AdminPort, MetadataPlace};
 use cairn_catalog::query::Roster;
 use cairn_catalog::rows::{MapKind, NodeProfile};
 use cairn_config::{DataPathSettings, GatewayConfig};
-use cairn_directories::cluster_key::check_cluster_key;
+use cairn_directories::cluster_key::{unlock_cluster_key, with_lost_key_advice};
 use cairn_directories::release;
 use cairn_metadata::{Directory, MetadataClient, identity_of};
 use cairn_model::ClusterKey;
 use cairn_runtime::{Context, boxed};
 use cairn_types::{Address, ClusterId, Digest128, NodeId, NodeState, Role};
 
+use super::cluster_key::KeyPlace;
 use super::process::{Process, Stop};
 use super::restore_watch::{Registration, last_restore};
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
@@ -40,7 +41,7 @@ pub async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> 
         admin: &listeners.admin,
         reason: "the gateway waits for the metadata\n",
     };
-    let Joined { client, cluster, node, region, cluster_key } = joining.join(&process.context).await?;
+    let Joined { client, cluster, node, region, cluster_key, key_place } = joining.join(&process.context).await?;
     let nodes = metadata_nodes::Admission { context: process.context.clone(), client: client.clone(), trust };
     let metadata = MetadataPlace::Nodes(Arc::new(nodes));
     let edge = Edge {
@@ -49,6 +50,7 @@ pub async fn start(mut process: Process, config: GatewayConfig) -> Result<Stop> 
         node,
         region,
         cluster_key,
+        key_place,
         local: None,
         settings: config.s3,
         metadata,
@@ -77,6 +79,7 @@ pub(super) struct Joined {
     pub(super) node: NodeId,
     pub(super) region: String,
     pub(super) cluster_key: ClusterKey,
+    pub(super) key_place: KeyPlace,
 }
 
 impl Joining<'_> {
@@ -88,12 +91,12 @@ impl Joining<'_> {
         finder::find(context, trust.clone(), contacts, None, directory);
         trust.follow_roster(client.clone(), None);
         let key_source = data_path.cluster_key_source()?.context("neither cluster-key-file nor cluster-key is set")?;
-        let cluster_key = key_source.read(&context.entropy)?;
+        let cluster_key = key_source.read(&context.entropy).map_err(with_lost_key_advice)?;
 
         let deadline = context.clock.now() + CLUSTER_WAIT_MAX;
         let find = register::cluster_with(MapKind::Groups, &client, deadline);
         let cluster = AdminListener::refuse_during(context, admin, reason, find).await?;
-        check_cluster_key(&cluster, &cluster_key)?;
+        unlock_cluster_key(&cluster, &cluster_key)?;
         upgrade::check_can_join(&client, &release::own().info(), deadline).await?;
         upgrade::watch(context, &trust.platform, &client, Participant::Gateway);
         let profile = register::profile(&trust.name(), address.to_string(), &["gateway"], "");
@@ -105,7 +108,8 @@ impl Joining<'_> {
             Arc::clone(&trust.platform),
             client.clone(),
         );
-        Ok(Joined { client, cluster: cluster.cluster, node, region: cluster.region_name, cluster_key })
+        let key_place = KeyPlace::Configured(key_source);
+        Ok(Joined { client, cluster: cluster.cluster, node, region: cluster.region_name, cluster_key, key_place })
     }
 }
 

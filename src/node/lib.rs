@@ -3,6 +3,7 @@
 
 pub mod backups;
 mod catch_up;
+pub mod cluster_key;
 mod console_port;
 mod descriptors;
 mod directory_use;

@@ -19,6 +19,7 @@ use cairn_replication::replicator::ReplicatorJobs;
 use cairn_runtime::boxed;
 use cairn_types::Role;
 
+use super::cluster_key::{KeeperParts, KeyKeeper};
 use super::gateway::{Joined, Joining};
 use super::jobs::replicator_jobs;
 use super::process::{Process, Stop};
@@ -41,12 +42,15 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
         admin: &admin_port,
         reason: "the replicator waits for the metadata\n",
     };
-    let Joined { client, cluster, node, region, cluster_key } = joining.join(&context).await?;
+    let Joined { client, cluster, node, region, cluster_key, key_place } = joining.join(&context).await?;
 
     let owner = SessionOwner { node, purpose: SESSION_PURPOSE.to_owned(), release: release::own() };
     let services = fragment_services(&process, None, config.disk_calls_max);
     let objects = open_data_path(&process, client.clone(), owner, services, &config.data_path).await?;
     let session = objects.session().clone();
+    let key = cluster_key.clone();
+    let keeper = KeeperParts { key, place: key_place, session: session.clone(), node, is_only_process: false };
+    KeyKeeper::start(&process, keeper).await?;
     let settings = ModelSettings {
         encrypt_all: config.data_path.encrypt_all,
         lifecycle_day: config.data_path.lifecycle_day,

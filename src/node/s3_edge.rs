@@ -37,6 +37,7 @@ use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
 
 use super::backups::Backups;
+use super::cluster_key::{KeeperParts, KeyKeeper, KeyPlace};
 use super::console_port::ConsoleListener;
 use super::disk_orders::OrderSender;
 use super::jobs::{gateway_jobs, problem_sources, replicator_jobs};
@@ -64,6 +65,7 @@ pub(super) struct Edge {
     pub(super) node: NodeId,
     pub(super) region: String,
     pub(super) cluster_key: ClusterKey,
+    pub(super) key_place: KeyPlace,
     /// The disks of this process, which are called directly and not over the network. `None` in a gateway.
     pub(super) local: Option<Arc<LocalDisks>>,
     pub(super) settings: S3Settings,
@@ -191,6 +193,7 @@ pub(super) async fn start_edge(
     let context = &process.context;
     let objects = edge.start_data_path(process, Arc::clone(&services)).await?;
     let session = objects.session().clone();
+    let key_keeper = KeyKeeper::start(process, edge.keeper_parts(&session)).await?;
     let collector = Collector::new(context.clone(), edge.client.clone(), services, edge.settings.collector);
     let status = edge.cluster_status(process);
     let orders = edge.order_sender(process, &status);
@@ -221,6 +224,7 @@ pub(super) async fn start_edge(
     let parts = ProcessParts {
         context: context.clone(),
         client: edge.client.clone(),
+        cluster_key: key_keeper,
         collector,
         objects: model.objects().clone(),
         encoder: BackupEncoder::new(model.cluster_key(), context.entropy.clone()),
@@ -267,6 +271,16 @@ impl Edge {
             release: cairn_directories::release::own(),
         };
         open_data_path(process, self.client.clone(), owner, services, &self.settings.data_path).await
+    }
+
+    fn keeper_parts(&self, session: &WriterSession) -> KeeperParts {
+        KeeperParts {
+            key: self.cluster_key.clone(),
+            place: self.key_place.clone(),
+            session: session.clone(),
+            node: self.node,
+            is_only_process: self.local.is_some(),
+        }
     }
 
     fn model_settings(&self, s3_address: SocketAddr) -> ModelSettings {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::ListIdentityDocuments;
-use cairn_encryption::WrappingKey;
+use cairn_encryption::KeyRing;
 use cairn_metadata::{MetadataError, Route, WriterSession};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_s3::auth::SecretKey;
@@ -45,7 +45,7 @@ pub struct Remotes(Arc<Shared>);
 struct Shared {
     context: Context,
     session: WriterSession,
-    key: WrappingKey,
+    key: KeyRing,
     root: OnceCell<CanonicalId>,
     /// Locked during a refresh, so that one query serves all callers.
     cache: Mutex<Cache>,
@@ -60,7 +60,7 @@ struct Cache {
 
 impl Remotes {
     /// `key` is derived from the cluster key, and encrypts the secrets.
-    pub fn new(context: Context, session: WriterSession, key: WrappingKey) -> Self {
+    pub fn new(context: Context, session: WriterSession, key: KeyRing) -> Self {
         Self(Arc::new(Shared { context, session, key, root: OnceCell::new(), cache: Mutex::default() }))
     }
 

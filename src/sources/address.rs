@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_encryption::WrappingKey;
+use cairn_encryption::KeyRing;
 use cairn_http_client::OutboundAllow;
 use cairn_remotes::{ListQuery, Remotes, printable};
 use cairn_runtime::{Context, boxed};
@@ -125,7 +125,7 @@ pub struct Sources {
     /// Whether this process is a `cairn server`, so that no other process can have other import roots.
     pub is_only_process: bool,
     /// Encrypts the URLs of lists.
-    pub key: WrappingKey,
+    pub key: KeyRing,
 }
 
 impl Sources {

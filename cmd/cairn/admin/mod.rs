@@ -5,6 +5,8 @@ mod account;
 pub(crate) mod arguments;
 mod backup;
 mod class;
+mod cluster_key;
+mod cluster_key_replace;
 mod collect;
 mod convert;
 mod disk;
@@ -97,6 +99,7 @@ pub(crate) fn command() -> Command {
         .subcommand(region::command())
         .subcommand(replication::command())
         .subcommand(root_key::command())
+        .subcommand(cluster_key::command())
         .subcommand(
             Command::new("metadata")
                 .about("Manages the metadata nodes, and repairs the metadata after failures")
@@ -169,6 +172,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 _ => recover::recover(&data(matches)?, output(matches)),
             }
         }
+        ("cluster-key", matches) => cluster_key::run(matches),
         ("root-key", matches) => root_key::run(matches),
         (noun, matches) => {
             let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use cairn_cluster::{cluster_key_argument, given_cluster_key};
-use cairn_directories::cluster_key::{check_cluster_key, known_cluster_key};
+use cairn_directories::cluster_key::{known_cluster_key, unlock_cluster_key, with_lost_key_advice};
 use cairn_directories::credentials;
 use cairn_metadata::MetadataClient;
 use cairn_model::ClusterKey;
@@ -21,15 +21,18 @@ use super::arguments::{data, json_argument};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-pub(super) fn command() -> Command {
-    let data = Arg::new("data")
+pub(super) fn data_argument() -> Arg {
+    Arg::new("data")
         .long("data")
         .env("CAIRN_DATA")
         .action(ArgAction::Append)
-        .help("data directories, as given to `cairn server`, which must be stopped");
+        .help("data directories, as given to `cairn server`, which must be stopped")
+}
+
+pub(super) fn command() -> Command {
     Command::new("root-key")
         .about("Makes a new key pair for the root account and shows it. Needs the cluster key")
-        .arg(data)
+        .arg(data_argument())
         .arg(cairn_cluster::metadata_argument().required(false))
         .arg(cairn_cluster::certificates_argument().required(false))
         .arg(cluster_key_argument())
@@ -52,8 +55,8 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
         }
         let data = data(matches)?;
         let source = source.or_else(|| known_cluster_key(&data));
-        let key = source.context("no directory contains the file cluster-key: name a copy with --cluster-key-file")?;
-        let key = key.read(&context.entropy)?;
+        let key = source.context("no directory contains the file cluster-key: name a copy with --cluster-key-file");
+        let key = key.and_then(|key| key.read(&context.entropy)).map_err(with_lost_key_advice)?;
         let nodes = cairn_node::RunningMembers::default();
         let result = match cairn_node::open_metadata(&context, &data, &nodes).await {
             Ok(client) => give(&context, &client, &key, &pair).await,
@@ -69,7 +72,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
 }
 
 /// Returns whether the command uses `--data` instead of `--metadata`. A flag wins over an environment variable.
-fn is_offline(matches: &ArgMatches) -> Result<bool> {
+pub(super) fn is_offline(matches: &ArgMatches) -> Result<bool> {
     match (matches.value_source("data"), matches.value_source("metadata")) {
         (None, None) | (Some(ValueSource::CommandLine), Some(ValueSource::CommandLine)) => {
             bail!("give either --data for a stopped `cairn server`, or --metadata for running metadata nodes")
@@ -88,7 +91,7 @@ async fn give(
     pair: &credentials::RootPair,
 ) -> Result<Vec<String>> {
     let deadline = context.clock.now() + WAIT_MAX;
-    check_cluster_key(&register::cluster(context, client, deadline).await?, key)?;
+    unlock_cluster_key(&register::cluster(context, client, deadline).await?, key)?;
     root_key::give(context, client, key, pair, deadline).await
 }
 

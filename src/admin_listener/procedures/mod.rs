@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use crate::backup_file::BackupEncoder;
 
 mod backup;
+mod cluster_key;
 mod collect;
 mod error;
 mod job;
@@ -21,6 +22,10 @@ mod metadata_nodes;
 mod verify;
 
 pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+pub use cluster_key::{
+    AddClusterKey, AdvanceKeyRotation, BeginKeyRotation, CancelKeyRotation, ClusterKeyLine, ClusterKeyPage,
+    ClusterKeyState, KeyChanger, ShowClusterKey,
+};
 pub use collect::CollectNow;
 pub use error::ProcedureError;
 pub use job::{JobLine, JobList, ListJobs, PauseJob, ResumeJob, RunJob};
@@ -28,9 +33,12 @@ pub use metadata_nodes::{AddMetadataNode, MetadataNodes, RemoveMetadataNode};
 pub use verify::Verify;
 
 /// The server's side of a procedure. The implementing type holds the parameters. A procedure can take hours, so the
-/// log gets a line when it begins. That line has the request's whole body, which must not contain a secret.
+/// log gets a line when it begins. That line has the request's whole body, unless the body has a secret.
 pub trait Procedure: DeserializeOwned + Send {
     type Answer: Serialize + DeserializeOwned + Send;
+
+    /// Whether the body must stay out of the log.
+    const HAS_SECRET: bool = false;
 
     fn parse(body: &[u8]) -> serde_json::Result<Self> {
         serde_json::from_slice(body)
@@ -44,6 +52,7 @@ pub trait Procedure: DeserializeOwned + Send {
 pub struct ProcessParts {
     pub context: Context,
     pub client: MetadataClient,
+    pub cluster_key: Arc<dyn KeyChanger>,
     pub collector: Collector,
     pub objects: Objects,
     pub encoder: BackupEncoder,

@@ -1,16 +1,17 @@
 //! Applies the root shard's commands about the whole cluster: creating it, replacing its maps, revoking a certificate,
-//! and finishing a restore.
+//! changing the cluster key, and finishing a restore.
 
 use std::collections::BTreeSet;
 
+use cairn_types::record::Record;
 use cairn_types::{DiskId, Epoch, NodeId};
 
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::{access_key, account};
-use crate::command::{InitCluster, RevokeCertificate, SetMaps};
+use crate::command::{InitCluster, RevokeCertificate, SetClusterKeys, SetMaps};
 use crate::keys::{account_key, cluster_key, map_key};
-use crate::limits::{DOCUMENT_BYTES_MAX, REVOKED_CERTIFICATES_MAX, SERIAL_BYTES_MAX};
+use crate::limits::{CLUSTER_KEYS_BYTES_MAX, DOCUMENT_BYTES_MAX, REVOKED_CERTIFICATES_MAX, SERIAL_BYTES_MAX};
 use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, AccountRow, ClusterRow, MapRow};
 use crate::state::CatalogRead;
@@ -74,6 +75,26 @@ pub(super) fn revoke_certificate<S: CatalogRead>(
         return refuse(Refusal::OutOfBounds);
     }
     draft.put(cluster_key(), &row);
+    Ok(())
+}
+
+/// Changes the cluster keys. The id of every key that was ever in use stays in the row.
+pub(super) fn set_keys<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetClusterKeys) -> Result<(), Halt> {
+    let Some(row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
+    let stored = row.keys.clone().unwrap_or_default();
+    if row.cluster_key_id == command.present && stored == command.keys {
+        return Ok(());
+    }
+    if command.keys.version != stored.version + 1 {
+        return refuse(Refusal::VersionDiffers(stored.version));
+    }
+    let mut used = stored.earlier.iter().map(|earlier| &earlier.id).chain([&row.cluster_key_id]);
+    let keeps_all = used.all(|id| *id == command.present || command.keys.earlier.iter().any(|kept| kept.id == *id));
+    if !keeps_all || command.encode().len() > CLUSTER_KEYS_BYTES_MAX {
+        return refuse(Refusal::OutOfBounds);
+    }
+    let keys = Some(command.keys.clone());
+    draft.put(cluster_key(), &ClusterRow { cluster_key_id: command.present.clone(), keys, ..row });
     Ok(())
 }
 

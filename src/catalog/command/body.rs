@@ -19,8 +19,8 @@ use super::import::{ImportVersion, KeepTombstones, RemoveImport};
 use super::job::{OrderJob, PutJobPlace, ReportJob};
 use super::lifecycle::{ChangeClasses, ExpireUploads, ExpireVersions};
 use super::members::{
-    HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, RevokeCertificate, SetDiskState,
-    SetMaps, SetNodeState,
+    HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, RevokeCertificate, SetClusterKeys,
+    SetDiskState, SetMaps, SetNodeState,
 };
 use super::metering::{AddUsage, DropUsage, RecordStorage, SealUsage, SetRateLimit};
 use super::multipart::{AbortUpload, CompleteUpload, CreateUpload, PublishPart};
@@ -416,6 +416,12 @@ commands! {
             shard: Root, session: Optional, format: FIRST_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: cluster::finish_restore;
+
+        175 => SetClusterKeys(Box<SetClusterKeys>),
+            // A gateway rotates the key. An operator replaces a lost key, while no gateway can run.
+            shard: Root, session: Optional, format: KEY_ROTATION_FORMAT, roles: [Gateway, Operator],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: cluster::set_keys;
 
         70 => OpenSession(OpenSession),
             // `cairn admin root-key` opens a session to replace an access key.

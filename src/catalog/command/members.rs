@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_types::record::record;
 use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, NodeState, RegionNumber, UnixMillis};
 
-use crate::rows::{AccessKeyRow, AccountRow, DiskState, MapKind, NodeProfile};
+use crate::rows::{AccessKeyRow, AccountRow, ClusterKeys, DiskState, MapKind, NodeProfile};
 
 record! {
     /// For the root shard: creates the cluster with its first account and access key. Refused if the shard already
@@ -159,5 +159,17 @@ record! {
         1 => pub serial: String,
         /// When the certificate expires; 0 if unknown.
         2 => pub expires: UnixMillis,
+    }
+}
+
+record! {
+    /// For the root shard: names the present cluster key, and replaces the record of the other keys. Refused if that
+    /// record has changed after the sender read it, or if the command would forget a key. A retry does nothing.
+    #[derive(Eq)]
+    pub struct SetClusterKeys {
+        /// Id of the present key.
+        1 => pub present: Bytes,
+        /// Its version must be one above the stored one.
+        2 => pub keys: ClusterKeys,
     }
 }

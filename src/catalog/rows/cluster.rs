@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
 use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, NodeState, RegionNumber, UnixMillis};
 
+use super::cluster_keys::ClusterKeys;
 use super::shard::ReleaseInfo;
 
 record! {
@@ -22,13 +23,15 @@ record! {
         6 => pub next_node: NodeId,
         /// Id for the next disk that registers without one.
         7 => pub next_disk: DiskId,
-        /// Id of the cluster key, which encrypts the stored secrets. A process that was started with another cluster
-        /// key must not serve requests.
+        /// Id of the present cluster key, which encrypts new secrets. A process without this key must not serve
+        /// requests.
         8 => pub cluster_key_id: Bytes,
         /// Serial numbers of revoked certificates, each with the certificate's expiry; 0 if the expiry is unknown.
         9 => pub revoked: BTreeMap<String, UnixMillis>,
         /// The last restore from a backup, if there was one.
         10 => pub restore: Option<ClusterRestore>,
+        /// The other cluster keys. Absent until the first rotation or replacement of the key begins.
+        11 => pub keys: Option<ClusterKeys>,
     }
 }
 

@@ -7,6 +7,7 @@
 mod bucket;
 mod checksum;
 mod cluster;
+mod cluster_keys;
 mod encryption;
 mod feed;
 mod garbage;
@@ -43,6 +44,7 @@ pub use bucket::{
 pub use cairn_types::{FragmentSet, GroupCount};
 pub use checksum::{Checksum, ChecksumForm, ChecksumOrigin, SecretChecksums};
 pub use cluster::{ClusterRestore, ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow};
+pub use cluster_keys::{ClusterKeys, EarlierKey, KeyHolder, NextKey};
 pub use encryption::{
     Encryption, EncryptionMode, KMS_KEY_KIND, KMS_SERVICE_KIND, KmsKey, KmsKeyState, KmsKeyVersion, TransitKey,
     TransitLogin, TransitService,

@@ -319,6 +319,27 @@ fn shards(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
     golden.row("digest", digest_key(shard), DigestRow { index: LogIndex(8), digest: Digest128(9) });
 }
 
+fn cluster_with_keys() -> ClusterRow {
+    let earlier = EarlierKey { id: "a".into(), wrapped: "b".into(), retired: UnixMillis(1), ..EarlierKey::default() };
+    let holder = KeyHolder {
+        session: SessionId(2),
+        node: NodeId(3),
+        stores_present: true,
+        stores_next: true,
+        encrypts_with: "c".into(),
+        ..KeyHolder::default()
+    };
+    let keys = ClusterKeys {
+        version: 4,
+        earlier: vec![earlier],
+        next: Some(NextKey { id: "d".into(), wrapped_present: "e".into(), ..NextKey::default() }),
+        is_switching: true,
+        holders: vec![holder],
+        ..ClusterKeys::default()
+    };
+    ClusterRow { cluster_key_id: "c".into(), keys: Some(keys), ..ClusterRow::default() }
+}
+
 fn root(golden: &mut Golden, bucket: BucketId) {
     let cluster = ClusterRow {
         cluster: ClusterId([1; 16]),
@@ -333,6 +354,7 @@ fn root(golden: &mut Golden, bucket: BucketId) {
         ..ClusterRow::default()
     };
     golden.row("cluster", cluster_key(), cluster);
+    golden.row("cluster during a rotation of its key", cluster_key(), cluster_with_keys());
     let profile = NodeProfile {
         name: "n".into(),
         address: "127.0.0.1:1".into(),

@@ -10,6 +10,7 @@ use cairn_model::log_and_convert;
 use cairn_objects::{BucketRefusal, ObjectError, StageError, StreamError};
 use cairn_s3::condition::DeletePreconditions;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::ErrorKind;
 
 /// A failed call, classified by what the gateway should do next.
 pub(crate) enum CallFailure {
@@ -147,6 +148,10 @@ impl From<StreamError> for CallFailure {
             // The version was replaced while it was read. The client's next attempt reads the new one.
             StreamError::VersionGone => S3ErrorCode::ServiceUnavailable.into(),
             StreamError::Archived(class) => cairn_s3::restore::archived(class),
+            StreamError::Tier(failure) if failure.kind == ErrorKind::Corrupt => S3Error::with_message(
+                log_and_convert(&StreamError::Tier(failure)).code,
+                "The tier has lost or changed the bytes of this object, or they need a cluster key that is lost.",
+            ),
             other => log_and_convert(&other),
         })
     }

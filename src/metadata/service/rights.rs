@@ -47,13 +47,20 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         Query::DeletedBuckets(_) => &[Metadata],
         Query::ListNews(_) => &[Metadata, Gateway],
         Query::FindAccessKey(_) | Query::ListAccessKeys(_) => &[Gateway, Operator],
+        // `cairn admin cluster-key replace` lists what is lost with the key, while no gateway can run.
+        Query::ListAccounts(_)
+        | Query::ListUsers(_)
+        | Query::ListBuckets(_)
+        | Query::WalkVersions(_)
+        | Query::Tiers
+        | Query::FindRegionDocument(_)
+        | Query::ListIdentityDocuments(_) => &[Gateway, Operator],
         Query::Session(_)
         | Query::PartRows(_)
         | Query::GetUpload(_)
         | Query::ListParts(_)
         | Query::ListObjects(_)
         | Query::ListUploads(_)
-        | Query::WalkVersions(_)
         | Query::ListSharesWithClasses(_)
         | Query::ExportVersions(_)
         | Query::DigestVersions(_)
@@ -69,18 +76,12 @@ fn senders_of_query(query: &Query) -> &'static [Role] {
         | Query::ListUntidyShares(_)
         | Query::Shard
         | Query::Replicators
-        | Query::Tiers
-        | Query::FindRegionDocument(_)
         | Query::ListRegionDocuments(_)
-        | Query::ListBuckets(_)
         | Query::FindAccount(_)
-        | Query::ListAccounts(_)
         | Query::FindUser(_)
         | Query::FindHolders(_)
         | Query::FindSpelling(_)
-        | Query::ListUsers(_)
-        | Query::FindIdentityDocument(_)
-        | Query::ListIdentityDocuments(_) => &[Gateway],
+        | Query::FindIdentityDocument(_) => &[Gateway],
     }
 }
 

@@ -306,7 +306,9 @@ impl From<KeyError> for AdminError {
             KeyError::PendingDeletion(_) => {
                 Self::Protected("the key is pending deletion: cancel that with 'cairn admin kms cancel-deletion' first")
             }
-            error @ (KeyError::Transit(_) | KeyError::SlowService(_)) => Self::Refused(error.to_string()),
+            error @ (KeyError::Transit(_) | KeyError::SlowService(_) | KeyError::LostClusterKey) => {
+                Self::Refused(error.to_string())
+            }
             KeyError::Catalog(error) => Self::Catalog(error),
             other @ (KeyError::Denied(_) | KeyError::Disabled(_) | KeyError::Row(_) | KeyError::Unwrap(_)) => {
                 Self::KeyService(other.to_string())

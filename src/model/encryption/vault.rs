@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::rows::{Encryption, EncryptionMode};
-use cairn_encryption::{DerivedCustomerKey, EncryptionId, PartSalt, SealingKey, UnwrapError, WrappingKey};
+use cairn_encryption::{DerivedCustomerKey, EncryptionId, KeyRing, PartSalt, SealingKey, UnwrapError};
 use cairn_objects::{BodySeal, SealedETag, layers_of};
 use cairn_runtime::{Context, boxed};
 use cairn_s3::encryption::{CustomerKey, KmsLayers, ShownEncryption};
@@ -45,7 +45,7 @@ pub fn seal(key: &SealingKey, mode: EncryptionMode, salt: PartSalt) -> BodySeal 
 pub struct Vault {
     context: Context,
     /// Wraps the data keys of SSE-S3.
-    managed: WrappingKey,
+    managed: KeyRing,
     keys: Arc<dyn KeyService>,
     /// The region that appears in the ARNs of KMS keys.
     region: String,
@@ -119,7 +119,10 @@ impl Vault {
         let id = <[u8; 16]>::try_from(&row.encryption_id[..]).map_err(|_| damaged(UnwrapError::Form))?;
         let id = EncryptionId(id);
         let secret = match (row.mode, customer) {
-            (EncryptionMode::Managed, _) => self.managed.unwrap(&about(row), &row.wrapped_data_key).map_err(damaged)?,
+            (EncryptionMode::Managed, _) => {
+                let failed = |error| if self.managed.is_lost(error) { lost_cluster_key() } else { damaged(error) };
+                self.managed.unwrap(&about(row), &row.wrapped_data_key).map_err(failed)?
+            }
             (EncryptionMode::Kms | EncryptionMode::KmsDual, _) => {
                 self.data_key(row, require_account(by)?).await.map_err(|error| key_failed(&error, &row.key_id))?
             }
@@ -137,7 +140,8 @@ impl Vault {
     /// the KMS key.
     pub async fn data_key(&self, row: &Encryption, by: AccountId) -> Result<Zeroizing<Vec<u8>>, KeyError> {
         if row.mode == EncryptionMode::Managed {
-            return self.managed.unwrap(&about(row), &row.wrapped_data_key).map_err(KeyError::Unwrap);
+            let secret = self.managed.unwrap(&about(row), &row.wrapped_data_key);
+            return secret.map_err(|error| KeyError::of_ring(&self.managed, error));
         }
         let key = KeyId::of_arn(&row.key_id).ok_or_else(|| KeyError::Row(row.key_id.clone()))?;
         let wrapped = WrappedKey { key, version: row.key_version, bytes: row.wrapped_data_key.clone() };
@@ -223,6 +227,10 @@ fn about(row: &Encryption) -> [&[u8]; 4] {
     [b"cairn data key", mode, &row.encryption_id, &row.context]
 }
 
+fn lost_cluster_key() -> S3Error {
+    S3Error::with_message(S3ErrorCode::KmsNotFoundException, "The encryption depends on a cluster key that is lost.")
+}
+
 /// Returns the S3 error for a KMS key that cannot be used.
 fn key_failed(error: &KeyError, arn: &str) -> S3Error {
     let (code, message) = match error {
@@ -239,6 +247,7 @@ fn key_failed(error: &KeyError, arn: &str) -> S3Error {
         KeyError::Transit(TransitError::Unavailable { .. }) | KeyError::SlowService(_) => {
             (S3ErrorCode::ServiceUnavailable, format!("{KEY_SERVICE_OF} {arn} is unavailable."))
         }
+        KeyError::LostClusterKey => return lost_cluster_key(),
         other => return log_and_convert(other),
     };
     S3Error::with_message(code, message)

@@ -14,8 +14,8 @@ use cairn_types::{CanonicalId, HasKind};
 use super::documents::{LDAP_KIND, ROLE_KIND};
 use super::found::{Identity, OpenError, path_of};
 use super::token::Source;
-use crate::ClusterKey;
 use crate::ldap::{Directory, DirectoryError};
+use crate::{ClusterKey, UnreadableSecret};
 
 /// The thing that one entry of the cache stands for. All tokens of a role share one entry.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -129,6 +129,10 @@ impl LookupError {
             (Self::Unknown, Subject::Sessions(_)) => S3Error::with_message(
                 S3ErrorCode::InvalidToken,
                 "The token was revoked, or its role, user, access key or policy is gone.",
+            ),
+            (Self::Open(OpenError::Secret(UnreadableSecret::LostKey)), _) => S3Error::with_message(
+                S3ErrorCode::InvalidAccessKeyId,
+                "The secret of this access key was lost with the cluster key. Ask for a new access key.",
             ),
             (Self::Directory(_), _) => {
                 S3Error::with_message(S3ErrorCode::ServiceUnavailable, "The LDAP directory cannot confirm the user.")

@@ -7,7 +7,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use cairn_encryption::{WRAP_NONCE_BYTES, WrappingKey};
+use cairn_encryption::{KeyRing, WRAP_NONCE_BYTES, WrappingKey};
 use cairn_policy::{ConditionKey, Fact, RequestContext, Value, Values};
 use cairn_runtime::Entropy;
 use cairn_s3::auth::SecretKey;
@@ -16,7 +16,7 @@ use cairn_types::{CanonicalId, ClusterId, UnixMillis};
 
 use super::key_pair::{ID_LETTERS, KeyPair};
 use crate::ClusterKey;
-use crate::limits::TOKEN_BYTES_MAX;
+use crate::limits::{OLD_TOKEN_LIFE_MAX, TOKEN_BYTES_MAX};
 
 const VERSION: u8 = 1;
 
@@ -151,7 +151,7 @@ pub struct TemporaryCredentials {
 }
 
 pub(super) struct TokenKey {
-    key: WrappingKey,
+    key: KeyRing,
     cluster: ClusterId,
 }
 
@@ -164,17 +164,22 @@ impl TokenKey {
     pub(super) fn seal(&self, entropy: &Entropy, prefix: KeyPrefix, token: &Token) -> Option<TemporaryCredentials> {
         let nonce: [u8; WRAP_NONCE_BYTES] = entropy.bytes();
         let access_key = prefix.access_key(&nonce);
-        let sealed = self.key.wrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], nonce, &token.encode());
+        let key = &self.key.keys().present;
+        let sealed = key.wrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], nonce, &token.encode());
         let token = BASE64_URL_SAFE_NO_PAD.encode([&[VERSION], &sealed[..]].concat());
-        let pair = KeyPair { access_key, secret: self.secret(&sealed) };
+        let pair = KeyPair { access_key, secret: secret_of(key, &sealed) };
         (token.len() <= TOKEN_BYTES_MAX).then_some(TemporaryCredentials { pair, token })
     }
 
     pub(super) fn open(&self, access_key: &str, text: &str) -> Option<(Token, SecretKey)> {
         let bytes = (text.len() <= TOKEN_BYTES_MAX).then(|| BASE64_URL_SAFE_NO_PAD.decode(text))?.ok()?;
         let sealed = bytes.strip_prefix(&[VERSION])?;
-        let record = self.key.unwrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], sealed).ok()?;
-        Some((Token::decode(Bytes::copy_from_slice(&record)).ok()?, self.secret(sealed)))
+        let keys = self.key.keys();
+        let key = keys.key_of(sealed);
+        let record = key.unwrap(&[&[VERSION], &self.cluster.0, access_key.as_bytes()], sealed).ok()?;
+        let token = Token::decode(Bytes::copy_from_slice(&record)).ok()?;
+        let expires_max = keys.used_until(sealed).saturating_add(OLD_TOKEN_LIFE_MAX.as_millis() as u64);
+        (token.expires.0 <= expires_max).then(|| (token, secret_of(key, sealed)))
     }
 
     /// Returns the access key of a token that this cluster has sealed, and `None` for any other text.
@@ -182,10 +187,10 @@ impl TokenKey {
         let nonce = WrappingKey::nonce_of(BASE64_URL_SAFE_NO_PAD.decode(text).ok()?.get(1..)?)?;
         KeyPrefix::ALL.into_iter().map(|prefix| prefix.access_key(&nonce)).find(|key| self.open(key, text).is_some())
     }
+}
 
-    fn secret(&self, sealed: &[u8]) -> SecretKey {
-        SecretKey::new(hex::encode(&self.key.derive_secret(sealed)[..20]))
-    }
+fn secret_of(key: &WrappingKey, sealed: &[u8]) -> SecretKey {
+    SecretKey::new(hex::encode(&key.derive_secret(sealed)[..20]))
 }
 
 #[cfg(test)]
@@ -195,6 +200,9 @@ mod tests {
     use super::{
         CanonicalId, ClusterId, ClusterKey, DirectorySource, KeySource, RoleSource, Source, Token, TokenKey, UnixMillis,
     };
+    use super::{KeyPrefix, OLD_TOKEN_LIFE_MAX};
+    use crate::SingleKey;
+    use crate::key_history::KeyHistory;
 
     fn tokens() -> [Token; 3] {
         let sources = [
@@ -216,6 +224,27 @@ mod tests {
             claims: vec![("sub".into(), "ann".into())],
             ..Token::default()
         })
+    }
+
+    #[test]
+    fn an_earlier_cluster_key_opens_only_tokens_that_it_can_have_issued_before_the_rotation() {
+        sim::run(2, |context| async move {
+            let entropy = &context.entropy;
+            let key = ClusterKey::new(SingleKey::generate(entropy), Vec::new(), entropy.clone());
+            let sealer = TokenKey::new(&key, ClusterId::default());
+            let last = 1_000 + OLD_TOKEN_LIFE_MAX.as_millis() as u64;
+            let [real, forged] = [last, last + 1].map(|expires| {
+                let token = Token { expires: UnixMillis(expires), ..tokens()[0].clone() };
+                sealer.seal(entropy, KeyPrefix::ALL[0], &token).unwrap()
+            });
+            let new = SingleKey::generate(entropy);
+            let history = KeyHistory { present: key.id(), keys: Default::default() };
+            let history = history.announce(&key.held(), &new, entropy).unwrap().switch(UnixMillis(1_000));
+            key.follow(&history, &[new]).unwrap();
+            let (_, secret) = sealer.open(&real.pair.access_key, &real.token).unwrap();
+            assert_eq!(secret.expose(), real.pair.secret.expose());
+            assert!(sealer.open(&forged.pair.access_key, &forged.token).is_none());
+        });
     }
 
     #[test]

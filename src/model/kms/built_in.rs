@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use cairn_catalog::rows::{KmsKey, KmsKeyState, KmsKeyVersion};
-use cairn_encryption::{UnwrapError, WrappingKey};
+use cairn_encryption::{KeyRing, UnwrapError, WrappingKey};
 use cairn_runtime::collections::FixedMap;
 use cairn_runtime::{Context, Instant};
 use cairn_types::{AccountId, HasKind, UnixMillis};
@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 use super::settings::DEFAULT_KEY_DESCRIPTION;
 use super::transit::{MaterialCache, MaterialId};
 use super::{KeyCatalog, KeyError, KeyId, KeyService, WrappedKey};
+use crate::ClusterKey;
 use crate::limits::{KEY_FRESH_MAX, KEY_STALE_MAX, KEYS_KEPT_MAX};
 
 /// Encrypts the data keys of objects with KMS keys from the catalog. A KMS key that was found is cached for a few
@@ -25,6 +26,10 @@ pub(crate) struct BuiltInKeys {
     catalog: Arc<KeyCatalog>,
     kept: RwLock<FixedMap<KeyId, Kept>>,
     transit_material: MaterialCache,
+    cluster_key: ClusterKey,
+    /// Encrypts data keys a second time once the cluster key has changed. An older cluster key opens the material of
+    /// the KMS keys of its time, and must not open new objects with that.
+    outer: KeyRing,
 }
 
 #[derive(Clone)]
@@ -38,12 +43,19 @@ struct OpenKey {
     id: KeyId,
     row: KmsKey,
     /// The decrypted secret bytes of each version, in the order of the row. Empty for a transit key.
-    material: Vec<Arc<WrappingKey>>,
+    material: Vec<Result<Arc<WrappingKey>, KeyError>>,
 }
 
 impl BuiltInKeys {
-    pub(crate) fn new(context: Context, catalog: Arc<KeyCatalog>) -> Self {
-        Self { transit_material: MaterialCache::new(context.clone()), context, catalog, kept: RwLock::default() }
+    pub(crate) fn new(context: Context, catalog: Arc<KeyCatalog>, cluster_key: &ClusterKey) -> Self {
+        Self {
+            transit_material: MaterialCache::new(context.clone()),
+            context,
+            catalog,
+            kept: RwLock::default(),
+            cluster_key: cluster_key.clone(),
+            outer: cluster_key.wrapping("kms objects"),
+        }
     }
 
     /// Returns a key if the account `by` may use it now.
@@ -82,7 +94,7 @@ impl BuiltInKeys {
         if let Err(KeyError::NotFound(_)) = found {
             self.kept.write().remove(id);
         }
-        let key = Arc::new(self.open(id, found?.key)?);
+        let key = Arc::new(self.open(id, found?.key));
         let mut kept = self.kept.write();
         if kept.len() >= KEYS_KEPT_MAX && !kept.contains_key(id) {
             // The cache rarely fills up. Clearing it costs only one new lookup for each key in use.
@@ -94,18 +106,18 @@ impl BuiltInKeys {
         Ok(key)
     }
 
-    fn open(&self, id: &KeyId, row: KmsKey) -> Result<OpenKey, KeyError> {
+    fn open(&self, id: &KeyId, row: KmsKey) -> OpenKey {
         let open = |version: &KmsKeyVersion| self.catalog.open(id, version.number, &version.wrapped).map(Arc::new);
         let material = match row.transit {
             Some(_) => Vec::new(),
-            None => row.versions.iter().map(open).collect::<Result<_, KeyError>>()?,
+            None => row.versions.iter().map(open).collect(),
         };
-        Ok(OpenKey { id: id.clone(), row, material })
+        OpenKey { id: id.clone(), row, material }
     }
 
     /// Returns the secret bytes of the version at `position`.
     async fn material(&self, key: &Arc<OpenKey>, position: usize) -> Result<Arc<WrappingKey>, KeyError> {
-        let Some(transit) = &key.row.transit else { return Ok(Arc::clone(&key.material[position])) };
+        let Some(transit) = &key.row.transit else { return key.material[position].clone() };
         let id = MaterialId { key: key.id.clone(), wrapped: key.row.versions[position].wrapped.clone() };
         let shared = (Arc::clone(&self.catalog), Arc::clone(key));
         let unwrap = move || {
@@ -146,6 +158,10 @@ fn check_use(id: &KeyId, row: &KmsKey, by: AccountId, now: UnixMillis) -> Result
 }
 
 impl OpenKey {
+    fn newest_position(&self) -> Result<usize, KeyError> {
+        self.row.versions.len().checked_sub(1).ok_or_else(|| KeyError::Row(self.id.to_string()))
+    }
+
     fn position(&self, number: u64) -> Option<usize> {
         self.row.versions.iter().position(|version| version.number == number)
     }
@@ -165,10 +181,19 @@ impl KeyService for BuiltInKeys {
     }
 
     async fn wrap(&self, id: &KeyId, by: AccountId, about: &[&[u8]], secret: &[u8]) -> Result<WrappedKey, KeyError> {
-        let key = self.for_writing(id, by).await?;
-        let newest = key.row.versions.len().checked_sub(1).ok_or_else(|| KeyError::Row(id.to_string()))?;
-        let bytes = self.material(&key, newest).await?.wrap(about, self.context.entropy.bytes(), secret);
-        Ok(WrappedKey { key: id.clone(), version: key.row.versions[newest].number, bytes })
+        let mut key = self.for_writing(id, by).await?;
+        let mut material = self.material(&key, key.newest_position()?).await;
+        if matches!(material, Err(KeyError::LostClusterKey)) {
+            // The lost versions stay in the row, because their cluster key may turn up.
+            self.catalog.rotate_past(id, key.row.versions[key.newest_position()?].number).await?;
+            key = self.look_up(id).await?;
+            material = self.material(&key, key.newest_position()?).await;
+        }
+        let mut bytes = material?.wrap(about, self.context.entropy.bytes(), secret);
+        if self.cluster_key.has_changed() {
+            bytes = self.outer.wrap(about, self.context.entropy.bytes(), &bytes);
+        }
+        Ok(WrappedKey { key: id.clone(), version: key.row.versions[key.newest_position()?].number, bytes })
     }
 
     async fn unwrap(
@@ -185,7 +210,12 @@ impl KeyService for BuiltInKeys {
         }
         let gone = || KeyError::NotFound(id.to_string());
         let wrapping = self.material(&key, key.position(wrapped.version).ok_or_else(gone)?).await?;
-        wrapping.unwrap(about, &wrapped.bytes).map_err(|error| match error {
+        let inner = self.outer.unwrap(about, &wrapped.bytes);
+        let bytes = inner.as_ref().map_or(&wrapped.bytes[..], |inner| inner.as_slice());
+        wrapping.unwrap(about, bytes).map_err(|error| match error {
+            UnwrapError::OtherKey if inner.as_ref().is_err_and(|outer| self.outer.is_lost(*outer)) => {
+                KeyError::LostClusterKey
+            }
             // The key that wrapped these bytes was deleted, and a new key has the same name.
             UnwrapError::OtherKey => gone(),
             UnwrapError::Form | UnwrapError::Damaged => KeyError::Unwrap(error),

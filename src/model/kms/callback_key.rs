@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::ListIdentityDocuments;
-use cairn_encryption::{UnwrapError, WrappingKey};
+use cairn_encryption::{KeyRing, UnwrapError};
 use cairn_runtime::{Entropy, boxed, files};
 use md5::{Digest, Md5};
 use rsa::pkcs8::{DecodePrivateKey, EncodePrivateKey, EncodePublicKey, LineEnding};
@@ -21,14 +21,14 @@ use tokio::sync::{OnceCell, Semaphore};
 use super::KeyError;
 use super::root_documents::RootDocuments;
 use crate::Model;
-use crate::limits::{CALLBACK_KEY_BITS, CALLBACK_KEY_THREADS_MAX};
+use crate::limits::{CALLBACK_KEY_BITS, CALLBACK_KEY_THREADS_MAX, KEYS_LISTED};
 
 /// The kind and the name of the document that holds the key.
 const KIND: &str = "callback-key";
 
 pub struct CallbackKey {
     documents: RootDocuments,
-    wrapping: WrappingKey,
+    wrapping: KeyRing,
     entropy: Entropy,
     threads: Arc<Semaphore>,
     key: OnceCell<Arc<PrivateKey>>,
@@ -74,35 +74,39 @@ impl CallbackKey {
 
     async fn key(&self) -> Result<&Arc<PrivateKey>, CallbackKeyError> {
         let load = || async {
-            let wrapped = match self.read().await? {
-                Some(wrapped) => wrapped,
-                None => self.create().await?,
+            let open = |wrapped: &Bytes| self.wrapping.unwrap(&[KIND.as_bytes()], wrapped);
+            let stored = self.read().await?;
+            let encoded = match stored.last().map(open) {
+                Some(Ok(encoded)) => encoded,
+                Some(Err(error)) if !self.wrapping.is_lost(error) => return Err(error.into()),
+                Some(Err(_)) | None => open(&self.create(stored.len()).await?)?,
             };
-            let encoded = self.wrapping.unwrap(&[KIND.as_bytes()], &wrapped)?;
             self.compute(move |_| PrivateKey::from_pkcs8_der(&encoded).ok().map(Arc::new)).await
         };
         self.key.get_or_try_init(load).await
     }
 
-    async fn read(&self) -> Result<Option<Bytes>, KeyError> {
+    /// Returns the stored keys. The last one is in use, and the others were lost with a cluster key.
+    async fn read(&self) -> Result<Vec<Bytes>, KeyError> {
         let (account, kind) = (self.documents.root().await?, KIND.to_owned());
-        let query = ListIdentityDocuments { account, kind, max: 1, ..ListIdentityDocuments::default() };
-        Ok(self.documents.ask(query).await?.entries.pop().map(|(_, row)| row.document))
+        let query = ListIdentityDocuments { account, kind, max: KEYS_LISTED, ..ListIdentityDocuments::default() };
+        Ok(self.documents.ask(query).await?.entries.into_iter().map(|(_, row)| row.document).collect())
     }
 
-    /// Stores a new key, unless another gateway is faster. Returns the stored key in both cases.
-    async fn create(&self) -> Result<Bytes, CallbackKeyError> {
+    /// Stores a new key behind `lost` others, unless another gateway is faster. Returns the stored key in both cases.
+    async fn create(&self, lost: usize) -> Result<Bytes, CallbackKeyError> {
         let key = self.compute(|random| PrivateKey::new(random, CALLBACK_KEY_BITS).ok()?.to_pkcs8_der().ok()).await?;
         let command = PutIdentityDocument {
             account: self.documents.root().await?,
             kind: KIND.to_owned(),
-            name: KIND.to_owned(),
+            name: if lost == 0 { KIND.to_owned() } else { format!("{KIND}-{lost:04}") },
             check: VersionCheck::Absent,
             document: Some(self.wrapping.wrap(&[KIND.as_bytes()], self.entropy.bytes(), key.as_bytes())),
             ..PutIdentityDocument::default()
         };
         let failure = self.documents.put(command).await.err();
-        self.read().await?.ok_or_else(|| failure.map_or(CallbackKeyError::Unusable, CallbackKeyError::Catalog))
+        let stored = self.read().await?.into_iter().nth(lost);
+        stored.ok_or_else(|| failure.map_or(CallbackKeyError::Unusable, CallbackKeyError::Catalog))
     }
 
     /// Runs RSA's arithmetic off the threads that serve requests.

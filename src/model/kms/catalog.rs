@@ -8,7 +8,7 @@ use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::{FindIdentityDocument, ListIdentityDocuments};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row, TransitKey};
-use cairn_encryption::{UnwrapError, WrappingKey};
+use cairn_encryption::{KeyRing, UnwrapError, WrappingKey};
 use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, WriterSession};
 use cairn_runtime::{Context, boxed};
@@ -32,7 +32,7 @@ pub struct KeyCatalog {
     context: Context,
     documents: Arc<RootDocuments>,
     /// Encrypts the material of keys.
-    wrapping: WrappingKey,
+    wrapping: KeyRing,
     services: TransitServices,
 }
 
@@ -207,8 +207,17 @@ impl KeyCatalog {
     /// key also wraps the older material again, so that the service can retire the older versions of its own key.
     #[boxed]
     pub async fn rotate(&self, id: &KeyId) -> Result<(), KeyError> {
+        self.rotate_past(id, u64::MAX).await
+    }
+
+    /// Rotates a key, unless it has a version above `number` already.
+    #[boxed]
+    pub(super) async fn rotate_past(&self, id: &KeyId, number: u64) -> Result<(), KeyError> {
         loop {
             let FoundKey { mut key, version, .. } = self.find(id).await?;
+            if key.versions.last().is_some_and(|newest| newest.number > number) {
+                return Ok(());
+            }
             refuse_pending(id, &key)?;
             if key.versions.len() >= KEY_VERSIONS_MAX {
                 return Err(KeyError::TooManyVersions(id.to_string()));
@@ -318,7 +327,8 @@ impl KeyCatalog {
     /// Decrypts the material of one version of a key with the cluster key.
     pub(super) fn open(&self, id: &KeyId, number: u64, wrapped: &[u8]) -> Result<WrappingKey, KeyError> {
         let number = number.to_be_bytes();
-        let opened = self.wrapping.unwrap(&about(&id.document_name(), &number), wrapped).map_err(KeyError::Unwrap)?;
+        let opened = self.wrapping.unwrap(&about(&id.document_name(), &number), wrapped);
+        let opened = opened.map_err(|error| KeyError::of_ring(&self.wrapping, error))?;
         let key = <[u8; 32]>::try_from(opened.as_slice()).map_err(|_| KeyError::Unwrap(UnwrapError::Form))?;
         Ok(WrappingKey::new(Zeroizing::new(key)))
     }

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_encryption::UnwrapError;
+use cairn_encryption::{KeyRing, UnwrapError};
 use cairn_metadata::MetadataError;
 use cairn_types::{AccountId, ErrorKind, HasKind};
 use zeroize::Zeroizing;
@@ -73,12 +73,21 @@ pub enum KeyError {
     /// A data key, or the secret bytes of a KMS key, cannot be decrypted.
     #[error("cannot decrypt a data key or the secret bytes of a KMS key")]
     Unwrap(#[source] UnwrapError),
+    #[error("the key was encrypted with a cluster key that is lost")]
+    LostClusterKey,
+}
+
+impl KeyError {
+    /// Converts an error of `ring`, which is derived from the cluster key.
+    pub(crate) fn of_ring(ring: &KeyRing, error: UnwrapError) -> Self {
+        if ring.is_lost(error) { Self::LostClusterKey } else { Self::Unwrap(error) }
+    }
 }
 
 impl HasKind for KeyError {
     fn kind(&self) -> ErrorKind {
         match self {
-            Self::NotFound(_) => ErrorKind::NotFound,
+            Self::NotFound(_) | Self::LostClusterKey => ErrorKind::NotFound,
             Self::Denied(_) | Self::Disabled(_) | Self::PendingDeletion(_) => ErrorKind::Denied,
             Self::Exists(_) | Self::TooManyVersions(_) | Self::TooManyShares(_) => ErrorKind::Conflict,
             Self::Transit(TransitError::Refused { .. }) => ErrorKind::Denied,

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cairn_catalog::query::FindIdentityDocument;
 use cairn_catalog::reply::Refusal;
-use cairn_encryption::WrappingKey;
+use cairn_encryption::KeyRing;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::collections::FixedMap;
 use cairn_runtime::{Context, Instant, OnExit, boxed};
@@ -60,7 +60,7 @@ pub struct Directory(Arc<Shared>);
 struct Shared {
     context: Context,
     metadata: MetadataClient,
-    key: WrappingKey,
+    key: KeyRing,
     /// Strangers can ask for sign-ins, so these have places of their own.
     sign_ins: Semaphore,
     other_calls: Semaphore,

@@ -54,8 +54,8 @@ impl Keys {
         ::hex::decode_to_slice(source.text()?.trim(), raw.as_mut_slice()).ok().context("the cluster key changed")?;
         Ok(Self {
             secret_cipher: Aes256Gcm::new(<&Key<Aes256Gcm>>::from(&*raw)),
-            kms_wrapping: cluster_key.wrapping("kms"),
-            managed_wrapping: cluster_key.wrapping("objects"),
+            kms_wrapping: cluster_key.held().present.wrapping("kms"),
+            managed_wrapping: cluster_key.held().present.wrapping("objects"),
             root_id: cluster.row.root_account.clone(),
             root_number: cluster.root_number,
             region: cluster.row.region_name.clone(),

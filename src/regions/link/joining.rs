@@ -296,7 +296,11 @@ fn check_room(links: &Links, name: Option<&str>) -> Result<(), JoinError> {
 async fn own_contact(model: &Model, own: OwnContact) -> Result<Contact, JoinError> {
     let (replication, secrets) = (model.replication(), &LinkSecrets::of(model));
     let ensure_ca = |links: &mut Links| {
-        if links.wrapped_ca.is_empty() {
+        let is_lost = secrets.is_ca_lost(&links.wrapped_ca);
+        if let Some(region) = links.regions.first().filter(|_| is_lost) {
+            return refused(format!("the link with '{}' was lost with the cluster key: remove it first", region.name));
+        }
+        if links.wrapped_ca.is_empty() || is_lost {
             let ca = Authority::generate().or_else(|error| refused(format!("cannot make the link CA: {error}")))?;
             links.wrapped_ca = secrets.wrap_ca(&ca);
         }

@@ -5,7 +5,7 @@
 //! the calls between two linked regions. The *link CA* issues this cluster's TLS certificates for links.
 
 use bytes::Bytes;
-use cairn_encryption::WrappingKey;
+use cairn_encryption::KeyRing;
 use cairn_model::{ClusterKey, Model};
 use cairn_replication::regions::Region;
 use cairn_runtime::Entropy;
@@ -64,7 +64,7 @@ pub(crate) struct DamagedSecret;
 /// Encrypts and decrypts the stored secrets of the link.
 #[derive(Clone)]
 pub(crate) struct LinkSecrets {
-    wrapping: WrappingKey,
+    wrapping: KeyRing,
     entropy: Entropy,
 }
 
@@ -81,7 +81,7 @@ impl LinkSecrets {
     /// random, so a join that is repeated after a crash proposes the same key. The derivation uses the cluster key, so
     /// knowing the invitation is not enough to compute the link key.
     pub(super) fn key_for(&self, invitation: &LinkSecret) -> LinkSecret {
-        LinkSecret(self.wrapping.derive_secret(invitation.expose()))
+        LinkSecret(self.wrapping.keys().present.derive_secret(invitation.expose()))
     }
 
     pub(super) fn wrap_key(&self, region: ClusterId, key: &LinkSecret) -> Bytes {
@@ -95,6 +95,11 @@ impl LinkSecrets {
 
     pub(super) fn wrap_ca(&self, ca: &Authority) -> Bytes {
         self.wrapping.wrap(&[CA_CONTEXT], self.entropy.bytes(), ca.secret_pem().as_bytes())
+    }
+
+    /// Returns whether the CA was encrypted with a cluster key that is lost.
+    pub(super) fn is_ca_lost(&self, wrapped: &[u8]) -> bool {
+        self.wrapping.unwrap(&[CA_CONTEXT], wrapped).is_err_and(|error| self.wrapping.is_lost(error))
     }
 
     pub(super) fn unwrap_ca(&self, wrapped: &[u8]) -> Result<Authority, DamagedSecret> {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::GetTiers;
 use cairn_catalog::rows::{TierList, TierRow};
-use cairn_encryption::WrappingKey;
+use cairn_encryption::KeyRing;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_s3::auth::SecretKey;
@@ -25,7 +25,7 @@ pub struct TierStoreParts {
     pub metadata: MetadataClient,
     pub cluster: ClusterId,
     /// Derived from the cluster key. Encrypts the secrets of the tiers and all their objects.
-    pub key: WrappingKey,
+    pub key: KeyRing,
 }
 
 impl TierStoreParts {
@@ -34,7 +34,13 @@ impl TierStoreParts {
     }
 
     pub(super) fn secret_of(&self, row: &TierRow) -> Result<SecretKey, String> {
-        let secret = self.key.unwrap(&secret_context(row), &row.wrapped_secret).map_err(|error| error.to_string())?;
+        let secret = self.key.unwrap(&secret_context(row), &row.wrapped_secret).map_err(|error| {
+            if self.key.is_lost(error) {
+                return "its secret key was lost with the cluster key: give it again with `cairn admin tier set`"
+                    .into();
+            }
+            error.to_string()
+        })?;
         Ok(SecretKey::new(String::from_utf8_lossy(&secret).into_owned()))
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use cairn_catalog::query::GetTiers;
 use cairn_catalog::rows::TierState;
-use cairn_encryption::{Opener, SEGMENT_BYTES};
+use cairn_encryption::SEGMENT_BYTES;
 use cairn_http_client::{AnswerBody, HttpError};
 use cairn_metadata::Route;
 use cairn_runtime::boxed;
@@ -15,6 +15,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::sealed::{RingOpener, Seal};
 use super::tier::Tier;
 use crate::error::TierError;
 use crate::limits::{CLIENT_QUEUE_WAIT_MAX, FIRST_BYTES_WAIT_MAX};
@@ -97,7 +98,7 @@ struct Download {
     tier: Tier,
     id: TierObjectId,
     purpose: Purpose,
-    opener: Opener,
+    opener: RingOpener,
     /// The encrypted bytes that have yet to arrive.
     missing: Range<u64>,
     /// An answer that has already delivered bytes.
@@ -116,14 +117,15 @@ impl Download {
         if range.start > range.end || range.end > length {
             return Err(tier.damaged(id));
         }
-        let cipher = tier.seal(id).cipher();
-        let sealed = cipher.lengths().sealed(length);
-        let missing = cipher.lengths().covering(range.clone(), sealed);
+        let keys = tier.parts.key.keys();
+        let lengths = Seal { key: &keys.present, id }.cipher().lengths();
+        let sealed = lengths.sealed(length);
+        let missing = lengths.covering(range.clone(), sealed);
         let mut download = Self {
             tier: tier.clone(),
             id,
             purpose,
-            opener: Opener::new(cipher, missing.start, sealed).map_err(|_| tier.damaged(id))?,
+            opener: RingOpener::new(keys, id, missing.start..sealed).map_err(|_| tier.damaged(id))?,
             missing,
             answer: None,
             segments: VecDeque::new(),
@@ -154,7 +156,7 @@ impl Download {
             piece.truncate(usize::try_from(self.missing.end - self.missing.start).unwrap_or(usize::MAX));
             self.missing.start += piece.len() as u64;
             metrics::counter!("cairn_tier_received_bytes_total").increment(piece.len() as u64);
-            self.opener.push(&piece, &mut self.segments).map_err(|_| self.tier.damaged(self.id))?;
+            self.opener.push(piece, &mut self.segments).map_err(|_| self.tier.damaged(self.id))?;
         }
         Ok(())
     }

@@ -1,9 +1,13 @@
 //! The layout of an object on a tier (`docs/internals/formats/tier-objects.md`): the encrypted body, the encrypted
 //! label, and a footer. The body comes first, so that one request reads any range of it.
 
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use cairn_encryption::{
-    BodyCipher, Damaged, EncryptionId, Layers, PartSalt, SealingKey, WRAP_NONCE_BYTES, WrappingKey,
+    BodyCipher, Damaged, EncryptionId, Layers, Opener, PartSalt, RingKeys, SealingKey, WRAP_NONCE_BYTES, WrappingKey,
 };
 use cairn_types::TierObjectId;
 use zeroize::Zeroizing;
@@ -53,6 +57,44 @@ impl Seal<'_> {
     }
 }
 
+/// Decrypts a body whose cluster key is unknown: only the label names the key, and would cost another request. So the
+/// keys are tried in turn on the first segment.
+pub(super) struct RingOpener {
+    keys: Arc<RingKeys>,
+    id: TierObjectId,
+    /// The encrypted bytes from the first wanted segment to the end of the body.
+    rest: Range<u64>,
+    /// Decrypts with the key at `position`.
+    opener: Opener,
+    position: usize,
+    /// The pieces so far; `None` once a segment has proved the key.
+    unproved: Option<Vec<Bytes>>,
+}
+
+impl RingOpener {
+    pub(super) fn new(keys: Arc<RingKeys>, id: TierObjectId, rest: Range<u64>) -> Result<Self, Damaged> {
+        let opener = Opener::new(Seal { key: &keys.present, id }.cipher(), rest.start, rest.end)?;
+        Ok(Self { keys, id, rest, opener, position: 0, unproved: Some(Vec::new()) })
+    }
+
+    /// Takes the next encrypted bytes, and adds the finished segments to `plain`, which must be empty.
+    pub(super) fn push(&mut self, piece: Bytes, plain: &mut VecDeque<Bytes>) -> Result<(), Damaged> {
+        let mut pushed = self.opener.push(&piece, plain);
+        let Some(pieces) = &mut self.unproved else { return pushed };
+        pieces.push(piece);
+        while pushed.is_err() && plain.is_empty() {
+            self.position += 1;
+            let key = self.keys.all().nth(self.position).ok_or(Damaged)?;
+            self.opener = Opener::new(Seal { key, id: self.id }.cipher(), self.rest.start, self.rest.end)?;
+            pushed = pieces.iter().try_for_each(|piece| self.opener.push(piece, plain));
+        }
+        if !plain.is_empty() {
+            self.unproved = None;
+        }
+        pushed
+    }
+}
+
 /// Returns the length of label and footer, given the last bytes of an object.
 pub(super) fn trailer_bytes(tail: &[u8]) -> Result<usize, Damaged> {
     let size = tail.strip_suffix(MAGIC).and_then(<[u8]>::last_chunk).ok_or(Damaged)?;
@@ -62,12 +104,15 @@ pub(super) fn trailer_bytes(tail: &[u8]) -> Result<usize, Damaged> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::VecDeque;
+    use std::sync::Arc;
+
     use bytes::Bytes;
-    use cairn_encryption::{Damaged, Opener, Sealer, WrappingKey};
+    use cairn_encryption::{Damaged, Opener, OtherKey, RingKeys, Sealer, WrappingKey};
     use cairn_types::TierObjectId;
     use zeroize::Zeroizing;
 
-    use super::Seal;
+    use super::{RingOpener, Seal};
 
     const ID: TierObjectId = TierObjectId(*b"0123456789abcdef");
 
@@ -95,6 +140,25 @@ mod tests {
         sealer.push(b"cold bytes", &mut Vec::new());
         assert_eq!([sealer.finish().unwrap(), seal.trailer(10, b"a version", [7; 12]).unwrap()].concat(), golden());
         assert_eq!(open(ID, &golden()), Ok([b"cold bytes".to_vec(), b"a version".to_vec()]));
+    }
+
+    #[test]
+    fn a_body_opens_with_an_earlier_key_of_the_ring_however_it_is_cut_into_pieces() {
+        let stranger = |seed| WrappingKey::new(Zeroizing::new([seed; 32]));
+        let read = |others: Vec<WrappingKey>, piece_bytes: usize| {
+            let others = others.into_iter().map(|key| OtherKey { key, used_until: 0 }).collect();
+            let keys = Arc::new(RingKeys { present: stranger(1), others, has_lost_key: false });
+            let mut opener = RingOpener::new(keys, ID, 0..26)?;
+            let mut plain = VecDeque::new();
+            for piece in golden()[..26].chunks(piece_bytes) {
+                opener.push(Bytes::copy_from_slice(piece), &mut plain)?;
+            }
+            Ok(Vec::from(plain).concat())
+        };
+        for piece_bytes in [1, 7, 26] {
+            assert_eq!(read(vec![stranger(2), key(), stranger(3)], piece_bytes), Ok(b"cold bytes".to_vec()));
+            assert_eq!(read(vec![stranger(2)], piece_bytes), Err(Damaged));
+        }
     }
 
     #[test]

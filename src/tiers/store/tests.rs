@@ -27,7 +27,7 @@ fn simulate(test: impl AsyncFnOnce(&TierStore, &Tier, &FakeTier)) {
         let (node, context) = (world.add_node("tier"), Context::current());
         let fake = FakeTier::start(&node.context(), SocketAddr::new(node.address(), 80)).await;
         let metadata = MetadataClient::new(context.clone(), Directory::new());
-        let key = WrappingKey::new(Zeroizing::new([5; 32]));
+        let key = WrappingKey::new(Zeroizing::new([5; 32])).into();
         let store = TierStore::new(TierStoreParts { context, metadata, cluster: ClusterId([9; 16]), key });
         test(&store, &store.candidate(fake.row(&store, "cold")), &fake).await;
     });

@@ -57,7 +57,9 @@ impl Tier {
         if needed > tail.len() {
             tail = server.tail(&object, needed).await.map_err(|error| self.failed_read(id, error))?;
         }
-        self.seal(id).open_trailer(&tail).map_err(|_| self.damaged(id))
+        let keys = self.parts.key.keys();
+        let label = keys.all().find_map(|key| Seal { key, id }.open_trailer(&tail).ok());
+        label.ok_or_else(|| self.damaged(id))
     }
 
     /// Checks that the server answers and accepts the key, by asking for an object that never exists.
@@ -90,10 +92,6 @@ impl Tier {
 
     pub(super) fn server(&self) -> Result<&Server, TierError> {
         (*self.server).as_ref().map_err(|reason| self.unavailable(reason))
-    }
-
-    pub(super) fn seal(&self, id: TierObjectId) -> Seal<'_> {
-        Seal { key: &self.parts.key, id }
     }
 
     /// Counts a failed call, and returns its error.

@@ -12,6 +12,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 
 use super::bucket::Server;
+use super::sealed::Seal;
 use super::tier::Tier;
 use crate::error::{SourceError, TierError};
 use crate::limits::{PART_SEGMENTS_MIN, PARTS_MAX};
@@ -43,9 +44,11 @@ impl Tier {
         source: &Source<'_>,
     ) -> Result<(), TierError> {
         let _place = self.gates.uploads.take().await;
-        let trailer = self.seal(id).trailer(length, label, self.parts.context.entropy.bytes());
+        let keys = self.parts.key.keys();
+        let seal = Seal { key: &keys.present, id };
+        let trailer = seal.trailer(length, label, self.parts.context.entropy.bytes());
         let trailer = trailer.ok_or_else(|| TierError::Source("the label is too long".into()))?;
-        let object = SealedObject { cipher: self.seal(id).cipher(), source, length, trailer };
+        let object = SealedObject { cipher: seal.cipher(), source, length, trailer };
         let (server, name, parts) = (self.server()?, self.object_name(id), object.parts());
         let sent = if let [whole] = &parts[..] {
             let open = || self.paced(object.open(whole.clone()));

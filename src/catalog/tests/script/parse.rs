@@ -229,8 +229,8 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     match words.verb {
         "update" | "append" | "rename" => edits::command(words),
         "put" | "replace" | "delete" | "create" | "part" | "complete" | "abort" => of_keys(words),
-        "init" | "node" | "node-state" | "hold" | "finish-restore" | "revoke" | "disk" | "disk-state" | "missing"
-        | "maps" => root::of_members(words),
+        "init" | "node" | "node-state" | "hold" | "finish-restore" | "revoke" | "cluster-keys" | "disk"
+        | "disk-state" | "missing" | "maps" => root::of_members(words),
         "bucket" | "document" | "bucket-state" | "finish" => root::of_buckets(words),
         "account" | "drop-account" | "user" | "drop-user" | "key" | "drop-key" | "identity" => {
             root::of_identities(words)

@@ -23,6 +23,7 @@ pub(crate) fn of_members(words: &Words<'_>) -> CommandBody {
             account: AccountRow { account: AccountId { number: 1 }, administrator: true, ..AccountRow::default() },
             access_key_id: "ROOTKEY".into(),
             access_key: AccessKeyRow { account: words.account(), ..AccessKeyRow::default() },
+            cluster_key_id: words.bytes("cluster-key"),
             ..InitCluster::default()
         })),
         "node" => CommandBody::RegisterNode(Box::new(RegisterNode {
@@ -47,6 +48,13 @@ pub(crate) fn of_members(words: &Words<'_>) -> CommandBody {
             expires: UnixMillis(words.number("expires").unwrap_or(0)),
             ..RevokeCertificate::default()
         }),
+        "cluster-keys" => {
+            let earlier = words.text("earlier").into_iter().flat_map(|ids| ids.split(','));
+            let earlier = earlier.map(|id| EarlierKey { id: id.to_owned().into(), ..EarlierKey::default() }).collect();
+            let keys = ClusterKeys { version: words.number("version").unwrap_or(0), earlier, ..ClusterKeys::default() };
+            let present = words.bytes("present");
+            CommandBody::SetClusterKeys(Box::new(SetClusterKeys { present, keys, ..SetClusterKeys::default() }))
+        }
         "missing" => {
             let missing_since = UnixMillis(words.number("since").unwrap_or(0));
             let disks = words.numbers("disks").into_iter();

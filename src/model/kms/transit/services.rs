@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
 use cairn_catalog::query::ListIdentityDocuments;
 use cairn_catalog::rows::{IdentityDocumentRow, KMS_SERVICE_KIND, Row, TransitKey, TransitService};
-use cairn_encryption::WrappingKey;
+use cairn_encryption::KeyRing;
 use cairn_runtime::{Context, boxed};
 use parking_lot::Mutex;
 use zeroize::Zeroizing;
@@ -23,7 +23,7 @@ pub struct TransitServices {
     context: Context,
     documents: Arc<RootDocuments>,
     /// Encrypts the secrets of logins.
-    wrapping: WrappingKey,
+    wrapping: KeyRing,
     clients: Mutex<BTreeMap<String, Arc<TransitClient>>>,
 }
 
@@ -42,7 +42,7 @@ pub fn is_transit_name(text: &str) -> bool {
 }
 
 impl TransitServices {
-    pub(in crate::kms) fn new(context: Context, documents: Arc<RootDocuments>, wrapping: WrappingKey) -> Self {
+    pub(in crate::kms) fn new(context: Context, documents: Arc<RootDocuments>, wrapping: KeyRing) -> Self {
         Self { context, documents, wrapping, clients: Mutex::default() }
     }
 
@@ -141,7 +141,8 @@ impl TransitServices {
 
     fn new_client(&self, service: &FoundService) -> Result<Arc<TransitClient>, KeyError> {
         let FoundService { name, row, .. } = service;
-        let secret = self.wrapping.unwrap(&about(service), &row.wrapped_secret).map_err(KeyError::Unwrap)?;
+        let secret = self.wrapping.unwrap(&about(service), &row.wrapped_secret);
+        let secret = secret.map_err(|error| KeyError::of_ring(&self.wrapping, error))?;
         let secret = Zeroizing::new(String::from_utf8_lossy(&secret).into_owned());
         Ok(Arc::new(TransitClient::new(&self.context, name, row.clone(), secret)?))
     }

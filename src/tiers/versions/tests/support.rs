@@ -76,7 +76,7 @@ fn content(range: std::ops::Range<u64>) -> Bytes {
 async fn new_mover(base: &TestCluster, services: &Arc<dyn FragmentServices>) -> Mover {
     let (context, settings) = (base.context.clone(), Settings::small_for_tests(100, MIB, 64 * MIB));
     let objects = Objects::new(context.clone(), base.another_session().await, Arc::clone(services), settings);
-    let (metadata, key) = (base.client.clone(), WrappingKey::new([5; 32].into()));
+    let (metadata, key) = (base.client.clone(), WrappingKey::new([5; 32].into()).into());
     let store = TierStore::new(TierStoreParts { context: context.clone(), metadata, cluster: cluster_id(1), key });
     read_through(&objects, &store);
     Mover::new(context, objects, store)
