@@ -49,6 +49,10 @@ def kill_under_load(server):
     return load.acknowledged
 
 
+def members_of(store):
+    return [member for shard in store.admin.status()["shards"] for member in shard["members"]]
+
+
 def unmount(disk):
     aside = disk.rename(disk.with_name(f"{disk.name}-unmounted"))
     disk.mkdir()
@@ -73,7 +77,7 @@ def test_the_server_goes_on_without_a_command_after_the_loss_of_the_second_disk(
     destroy(own_server.disks()[1:])
     assert continue_after_loss(own_server) is None
     assert_all_read(own_server, BUCKET, expected | put_all(own_server, BUCKET, [("after", 1024)]))
-    assert not any(member["is_in_step"] for shard in own_server.admin.status()["shards"] for member in shard["members"])
+    assert not any(member["is_in_step"] for member in members_of(own_server))
 
 
 def test_the_status_prints_a_command_that_works_with_odd_paths_and_a_missing_directory(own_server):
@@ -154,18 +158,20 @@ def test_the_generated_root_key_pair_outlives_the_first_disk(tmp_path):
         server.close()
 
 
-@pytest.mark.parametrize("lost", [(1, 2, 3, 4), (1, 3, 5, 12)], ids=["one voter is left", "two voters are left"])
-def test_a_server_with_five_voters_continues_after_the_loss_of_four_of_twelve_disks(own_server, lost):
+@pytest.mark.parametrize("voters_lost", [3, 4])
+def test_a_server_with_five_voters_continues_after_the_loss_of_four_of_twelve_disks(own_server, voters_lost):
     own_server.disk_count = 12
     expected = fill(own_server.start())
 
     def has_five_level_voters():
-        members = [member for shard in own_server.admin.status()["shards"] for member in shard["members"]]
+        members = members_of(own_server)
         return len(members) == 45 and not any(one["is_learner"] or one["lag_entries"] != 0 for one in members)
 
     wait_until(has_five_level_voters, "each shard has five voters with all entries")
     own_server.kill()
-    destroy(own_server.disks()[number - 1] for number in lost)
+    voters = [disk for disk in own_server.disks() if (disk / "metadata").exists()]
+    others = [disk for disk in own_server.disks() if disk not in voters]
+    destroy(voters[:voters_lost] + others[: 4 - voters_lost])
     assert "start the server again" in continue_after_loss(own_server)
     assert_all_read(own_server, BUCKET, expected)
     wait_until(has_five_level_voters, "each shard has five voters again")
@@ -180,10 +186,7 @@ def test_a_cluster_without_its_majority_names_the_directory_of_the_survivor(own_
     cluster = own_cluster.start()
     expected = fill(cluster)
     survivor, *lost = cluster.processes("metadata")
-    wait_until(
-        lambda: all(member["lag_entries"] == 0 for one in cluster.admin.status()["shards"] for member in one["members"]),
-        "every member has all entries",
-    )
+    wait_until(lambda: all(one["lag_entries"] == 0 for one in members_of(cluster)), "every member has all entries")
     cluster.kill_processes(lost)
     command = wait_until(lambda: printed_command(problems(cluster)), "the status names the command")
     wait_until(lambda: command in Path(survivor["log"]).read_text(), "the survivor logs the command")

@@ -59,8 +59,8 @@ pub(crate) fn server_advice(places: &ServerPlaces<'_>, data_shards: u32) -> Opti
 /// has a majority, or if the answers are too few or too old to tell.
 pub(crate) fn cluster_advice(members: &[&NodeStatus], data_shards: u32) -> Option<String> {
     let first = members.first().filter(|_| members.iter().all(|member| !member.directory.is_empty()))?;
-    let start = "too few metadata nodes run: start the missing ones. Only if they are lost for good, stop all remaining \
-                 metadata nodes";
+    let start = "too few metadata nodes run: start the missing ones. Only if they are lost for good, stop all \
+                 remaining metadata nodes";
     let alone = |member: &NodeStatus| {
         let data = data_arguments(std::slice::from_ref(&member.directory));
         format!("{start}, and run `cairn admin metadata recover {data}` on the machine of {}", label(member))

@@ -47,7 +47,7 @@ const ADD_WAIT_MAX: Duration = Duration::from_secs(15);
 /// If a server makes no progress for this time, it logs that it lacks a majority.
 const MAJORITY_NOTICE_AFTER: Duration = Duration::from_secs(5);
 
-/// Replaces `MAJORITY_NOTICE_AFTER` at the start, once every directory has answered. One more check confirms the result.
+/// Replaces `MAJORITY_NOTICE_AFTER` at the start, once every directory has answered. A second check confirms it.
 const QUICK_NOTICE_AFTER: Duration = Duration::from_millis(500);
 
 /// The metadata members that run in this process; clones share them. The members must be stopped before the process

@@ -112,8 +112,8 @@ impl MetadataRole {
         node.show_directory(absolute(data));
         if node.identity().is_none() {
             tracing::info!(
-                "this metadata node is empty. To use it in an existing cluster, run `cairn admin metadata add {}`. For a \
-                 new cluster, run `cairn cluster init`",
+                "this metadata node is empty. To use it in an existing cluster, run `cairn admin metadata add {}`. For \
+                 a new cluster, run `cairn cluster init`",
                 self.config.advertise
             );
         }

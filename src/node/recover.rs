@@ -171,8 +171,8 @@ fn describe_learner(shards: &[RecoveredShard]) -> Option<String> {
               lost. This member has no record of that, but cannot rule it out\n"
             .to_owned(),
         lacked => format!(
-            "warning: this member was the learner, and was behind. The voter had gone on alone, so acknowledged changes \
-             are lost: at least {lacked} log entries\n"
+            "warning: this member was the learner, and was behind. The voter had gone on alone, so acknowledged \
+             changes are lost: at least {lacked} log entries\n"
         ),
     })
 }

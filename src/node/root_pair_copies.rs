@@ -1,7 +1,7 @@
 //! Copies the file `root-credentials` of `cairn server` to its other disks, so that the pair outlives the first disk.
 //!
-//! This is done only if the disks hold the cluster key too. The copy then tells a thief nothing new, because the cluster
-//! key opens the same secret in the metadata.
+//! This is done only if the disks hold the cluster key too. The copy then tells a thief nothing new, because the
+//! cluster key opens the same secret in the metadata.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

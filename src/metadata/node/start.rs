@@ -207,8 +207,8 @@ impl Announcement {
     /// Keeps trying to reach the remaining peers. This node must not run if its directory is an old copy, or if an
     /// operator has declared it lost for good. A remaining peer might be the only one that knows this.
     async fn finish(mut self, node: Arc<Node>) {
-        // A sole voter serves nothing while its first entry waits for the learner. Ask often until well after that wait,
-        // so that an old copy is stopped before it serves.
+        // A sole voter serves nothing while its first entry waits for the learner. Ask often until well after that
+        // wait, so that an old copy is stopped before it serves.
         let hurry_until = node.context.clock.now() + 2 * LEARNER_WAIT_MAX;
         while !self.missing.is_empty() {
             let hurries = node.context.clock.now() < hurry_until && !self.missing.is_disjoint(&self.learners);

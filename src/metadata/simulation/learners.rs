@@ -69,6 +69,14 @@ impl Pair {
         self.cluster.deadline(0) - began
     }
 
+    /// Waits until the client has noticed that its connections to a restarted voter are dead.
+    async fn wait_until_served(&self) {
+        let deadline = self.cluster.deadline(30);
+        while let Err(error) = self.cluster.get(self.bucket, "key").await {
+            assert!(self.cluster.deadline(0) < deadline, "{error}");
+        }
+    }
+
     fn delay_learner(&self, delay: Duration) {
         self.cluster.hosts[LEARNER].disk("meta").delay_syncs(delay);
     }
@@ -120,6 +128,8 @@ fn no_query_shows_a_change_that_the_learner_lacks() {
     SimWorld::run(5, |world| async move {
         let pair = Pair::start(&world).await;
         pair.put("key", "old").await;
+        // Only the first read of a sole voter waits for the committed entries.
+        assert_eq!(pair.cluster.get(pair.bucket, "key").await.unwrap(), "old");
         pair.delay_learner(seconds(1));
         let read = async {
             pair.cluster.sleep(Duration::from_millis(500)).await;
@@ -187,6 +197,7 @@ fn a_restarted_voter_waits_for_its_learner_and_claims_nothing_for_one_that_is_be
         pair.put("key", "alone").await;
         pair.cluster.reboot_with(VOTER, small_settings()).await;
         assert_eq!(pair.shards_in_step(), []);
+        pair.wait_until_served().await;
         assert_eq!(pair.cluster.get(pair.bucket, "key").await.unwrap(), "alone");
         assert_eq!(pair.shards_in_step(), []);
 
@@ -194,6 +205,7 @@ fn a_restarted_voter_waits_for_its_learner_and_claims_nothing_for_one_that_is_be
         pair.wait_until_in_step().await;
         pair.delay_learner(Duration::from_millis(200));
         pair.cluster.reboot_with(VOTER, small_settings()).await;
+        pair.wait_until_served().await;
         pair.put("key", "after the restart").await;
         pair.lose_voter().await;
         assert_eq!(pair.cluster.get(pair.bucket, "key").await.unwrap(), "after the restart");
