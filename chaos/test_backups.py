@@ -105,6 +105,25 @@ def test_a_server_that_has_lost_all_members_is_restored_from_its_own_disks(own_s
     assert files_on_disks(server) == {*newest, *later[0], *later[1]}
 
 
+def test_the_first_backup_comes_by_itself_and_a_restart_causes_no_other(own_server, tmp_path):
+    def last_success(server):
+        return next(job for job in server.admin.show("job", "list")["jobs"] if job["name"] == "backup")["last_success"]
+
+    new = Server(tmp_path / "new")
+    try:
+        start_filled(new, 1)
+        start_filled(own_server, 1)
+        earlier = back_up(own_server)
+        before = last_success(own_server)
+        own_server.kill()
+        own_server.start()
+        wait_until(lambda: new.admin.status()["backup"]["files"], "a new server backs up", 240)
+        wait_until(lambda: last_success(own_server) != before, "the restarted server has looked at its backups")
+        assert len(files_on_disks(new)) == 1 and files_on_disks(own_server) == set(earlier)
+    finally:
+        new.close()
+
+
 def test_three_backups_are_kept_and_other_files_stay(own_server, tmp_path):
     server, folder = own_server, tmp_path / "first"
     start_filled(server, 1, folder)
