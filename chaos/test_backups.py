@@ -124,6 +124,18 @@ def test_the_first_backup_comes_by_itself_and_a_restart_causes_no_other(own_serv
         new.close()
 
 
+def test_a_rotation_of_the_cluster_key_is_followed_by_a_backup_that_the_new_key_opens(own_server):
+    server = own_server
+    expected = start_filled(server, 1)
+    (old,) = back_up(server)
+    server.admin.command("cluster-key", "rotate")
+    wait_until(lambda: server.admin.status()["backup"]["files"] != [str(old)], "a new backup is written", 180)
+    lose_metadata(server)
+    assert b"another cluster key" in restore(server, old, check=False).stderr
+    restore(server)
+    assert_all_read(server.start(), BUCKET, expected)
+
+
 def test_three_backups_are_kept_and_other_files_stay(own_server, tmp_path):
     server, folder = own_server, tmp_path / "first"
     start_filled(server, 1, folder)

@@ -19,7 +19,7 @@ mod upgrade;
 
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use cairn_admin_listener::backup_file::BackupEncoder;
 use cairn_catalog::rows::DiskState;
 use cairn_config::BackupTo;
@@ -182,6 +182,7 @@ impl Backups {
     /// Reads from all shards in turn, because a node drops a view that nobody reads for some time.
     async fn copy_metadata(&self, copies: &mut Copies<'_>, pass: Option<&Pass>) -> Result<()> {
         let client = self.model.metadata();
+        let key_id = self.model.cluster_key().id();
         let header = BackupHeader { is_server: self.disks.is_some(), ..client.begin_backup(self.deadline()).await? };
         let encoder = BackupEncoder::new(self.model.cluster_key(), self.model.context().entropy.clone());
         let mut bytes = encoder.header(&header);
@@ -204,6 +205,8 @@ impl Backups {
             copies.append(std::mem::take(&mut bytes).into()).await?;
             number += 1;
         }
+        // Such a file would need both keys.
+        ensure!(self.model.cluster_key().id() == key_id, "the cluster key was rotated during the backup");
         copies.finish().await
     }
 
