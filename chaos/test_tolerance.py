@@ -99,8 +99,12 @@ def test_the_text_and_the_metrics_have_the_same_numbers(own_server):
 
 def test_copies_of_the_cluster_key_count(own_server):
     filled(own_server, 6)
+    # The server would write a missing copy again at once. It cannot replace a folder.
+    own_server.stop()
     for disk in own_server.disks()[1:]:
-        (disk / "cluster-key").write_text("no key")
+        (disk / "cluster-key").unlink()
+        (disk / "cluster-key").mkdir()
+    wait_for_numbers(own_server.start(), (0, 0))
     status = own_server.admin.status()
     assert (status["disks_may_fail"], status["may_fail"]["disks"]["without_loss"]["part"]) == (0, "cluster_key")
     assert "because of the cluster key (1 copy" in own_server.admin.refusal("status", "--check")
