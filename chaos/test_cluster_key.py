@@ -140,6 +140,9 @@ def test_sse_s3_sse_kms_and_a_tier_read_after_two_rotations_with_only_the_newest
             config=Config(proxies={}),
         )
         assert read(visitor, "0/s3") == bodies["0/s3"]
+        server.admin.command("cluster-key", "end-sessions")
+        with refused(400, "InvalidToken"):
+            read(visitor, "0/s3")
 
 
 def test_the_old_key_opens_nothing_that_is_written_after_a_rotation(own_server, tmp_path):
@@ -184,6 +187,7 @@ def test_a_disk_that_missed_the_rotation_gets_the_new_key_and_old_backups_restor
     offline(server, "metadata", "restore", backup, "--replace")
     assert objects_in(server.start().s3(), BUCKET) == bodies
     assert states(server) == [(old, "present")]
+    assert all(newest.read_text() in (disk / "cluster-key.kept").read_text() for disk in server.disks())
 
 
 def test_a_rotation_of_a_key_in_the_setting_survives_a_kill_at_each_step(own_server, tmp_path):

@@ -167,6 +167,7 @@ const EXAMPLES: &[&str] = &[
     "cairn admin cluster-key show",
     "cairn admin cluster-key rotate",
     "cairn admin cluster-key cancel",
+    "cairn admin cluster-key end-sessions",
     "cairn admin cluster-key add found-cluster-key",
     "cairn admin cluster-key replace --data /srv/cairn/disk{1...6}",
     "cairn admin root-key --data /srv/cairn/disk{1...6}",

@@ -41,7 +41,7 @@ pub use pages::{ShowHealing, ShowStatus};
 pub use port::{AdminPort, PortGuest};
 pub use procedures::{
     AddClusterKey, AdvanceKeyRotation, BeginKeyRotation, CancelKeyRotation, ClusterKeyLine, ClusterKeyPage,
-    ClusterKeyState, KeyChanger, ShowClusterKey,
+    ClusterKeyState, EndOldSessions, KeyChanger, ShowClusterKey,
 };
 pub use procedures::{
     AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobLine, JobList, ListJobs, LostLine, MetadataNodes,

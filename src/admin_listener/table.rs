@@ -141,6 +141,8 @@ routes! {
         POST "/admin/v1/cluster-key/advance", Administrator, Procedure(procedures::AdvanceKeyRotation);
         /// Withdraws the announced key.
         POST "/admin/v1/cluster-key/cancel", Administrator, Procedure(procedures::CancelKeyRotation);
+        /// Ends all sessions that were begun under an earlier cluster key.
+        POST "/admin/v1/cluster-key/end-sessions", Administrator, Procedure(procedures::EndOldSessions);
         /// Stores a key for decrypting, such as a lost key that has turned up.
         POST "/admin/v1/cluster-key/add", Administrator, Procedure(procedures::AddClusterKey);
     }

@@ -186,8 +186,9 @@ pub fn store_keys(key_file: &Path, main: &SingleKey, others: &[SingleKey]) -> Re
 /// Brings the copy in a data directory up to date. During a rotation the key file gets the announced key.
 pub fn copy_cluster_key(directory: &Path, key: &ClusterKey) -> Result<()> {
     let held = key.held();
-    let named: Vec<SingleKey> = held.named().cloned().collect();
-    store_keys(&directory.join(CLUSTER_KEY_FILE), held.next.as_ref().unwrap_or(&held.present), &named)
+    // The spare keys too: after a restore, one of them may be needed, and must outlive the disk that has it.
+    let all: Vec<SingleKey> = held.all().cloned().collect();
+    store_keys(&directory.join(CLUSTER_KEY_FILE), held.next.as_ref().unwrap_or(&held.present), &all)
 }
 
 /// Fails if a key file is on another device than its folder, as a link or a mounted file can be. A new file of this

@@ -26,7 +26,7 @@ pub struct KeyHistory {
 pub struct HeldKeys {
     pub present: SingleKey,
     pub next: Option<SingleKey>,
-    /// The earlier keys with their times of retirement, newest first.
+    /// The earlier keys, newest first. Each has the time until which it issued session tokens, or 0 if none is valid.
     pub earlier: Vec<(SingleKey, UnixMillis)>,
     /// Keys that the process was given, and that the cluster's row does not name. After a restore, one of them may
     /// open the newest objects on a tier.
@@ -91,6 +91,7 @@ impl KeyHistory {
         for earlier in self.keys.earlier.iter().rev() {
             let unwrapped = held.named().find_map(|later| later.unwrap_key(&earlier.id, &earlier.wrapped));
             match unwrapped.or_else(|| find(&earlier.id)) {
+                Some(key) if earlier.has_ended_sessions => held.earlier.push((key, UnixMillis(0))),
                 Some(key) => held.earlier.push((key, earlier.retired)),
                 None => held.lost.push(earlier.id.clone()),
             }
@@ -150,6 +151,12 @@ impl KeyHistory {
         self.keys.next = None;
         self.keys.is_switching = false;
         self.keys.holders.clear();
+        self
+    }
+
+    /// Refuses the session tokens under all earlier keys from now on.
+    pub fn end_sessions(mut self) -> Self {
+        self.keys.earlier.iter_mut().for_each(|earlier| earlier.has_ended_sessions = true);
         self
     }
 

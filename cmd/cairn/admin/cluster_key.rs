@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 use cairn_admin_listener::{
     AddClusterKey, AdvanceKeyRotation, BeginKeyRotation, CancelKeyRotation, ClusterKeyLine, ClusterKeyPage,
-    ClusterKeyState, ShowClusterKey,
+    ClusterKeyState, EndOldSessions, ShowClusterKey,
 };
 use cairn_directories::cluster_key::{ClusterKeySource, ensure_cluster_key};
 use cairn_text::output::{OutputFormat, printable, table};
@@ -38,6 +38,10 @@ pub(super) fn command() -> Command {
         .subcommand(api_command("show", "Lists the ids of the present and the earlier cluster keys"))
         .subcommand(rotate)
         .subcommand(api_command("cancel", "Ends a rotation that has not switched to its new key yet"))
+        .subcommand(api_command(
+            "end-sessions",
+            "Ends the sessions under earlier cluster keys, which a thief can forge",
+        ))
         .subcommand(
             api_command("add", "Gives the cluster a key for reading, such as a lost key that has turned up")
                 .arg(file.help("file of the key")),
@@ -54,6 +58,9 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
         "show" => output.print(&client.call(&ShowClusterKey {})?, describe),
         "rotate" => rotate(client, output, matches),
         "cancel" => output.print(&client.call(&CancelKeyRotation {})?, describe),
+        "end-sessions" => output.print(&client.call(&EndOldSessions {})?, |_| {
+            "within 5 seconds, all gateways refuse the sessions from before the last rotation\n".to_owned()
+        }),
         "add" => {
             let file = matches.get_one::<PathBuf>("file").expect("clap requires it");
             let key = ClusterKeySource::File(file.clone()).text()?.to_string();
@@ -114,7 +121,8 @@ fn completed(page: &ClusterKeyPage, id: &str) -> String {
     text += "no object was rewritten: the new key wraps the old keys, which stay for reading\n\
              old backups need the old key, so keep your copy. If Cairn has written a key file, the old key is also \
              beside it, in a file ending in .kept\n\
-             take a new backup now. If the old key was stolen, also change the access keys and other stored secrets\n\n";
+             take a new backup now. If the old key was stolen, run `cairn admin cluster-key end-sessions`, and \
+             change all access keys and other stored secrets\n\n";
     text + &describe(page)
 }
 

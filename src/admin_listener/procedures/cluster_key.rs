@@ -19,6 +19,8 @@ pub trait KeyChanger: Send + Sync + 'static {
 
     async fn cancel(&self) -> Result<ClusterKeyPage, ProcedureError>;
 
+    async fn end_sessions(&self) -> Result<ClusterKeyPage, ProcedureError>;
+
     async fn add(&self, key: SingleKey) -> Result<ClusterKeyPage, ProcedureError>;
 }
 
@@ -85,6 +87,11 @@ pub struct AdvanceKeyRotation {
 #[serde(deny_unknown_fields)]
 pub struct CancelKeyRotation {}
 
+/// Ends all sessions that were begun under an earlier cluster key.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EndOldSessions {}
+
 /// Stores a key for decrypting, such as a lost key that has turned up.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -135,6 +142,15 @@ impl Procedure for CancelKeyRotation {
     #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<ClusterKeyPage, ProcedureError> {
         parts.cluster_key.cancel().await
+    }
+}
+
+impl Procedure for EndOldSessions {
+    type Answer = ClusterKeyPage;
+
+    #[boxed]
+    async fn run(self, parts: &ProcessParts) -> Result<ClusterKeyPage, ProcedureError> {
+        parts.cluster_key.end_sessions().await
     }
 }
 

@@ -24,7 +24,7 @@ mod verify;
 pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 pub use cluster_key::{
     AddClusterKey, AdvanceKeyRotation, BeginKeyRotation, CancelKeyRotation, ClusterKeyLine, ClusterKeyPage,
-    ClusterKeyState, KeyChanger, ShowClusterKey,
+    ClusterKeyState, EndOldSessions, KeyChanger, ShowClusterKey,
 };
 pub use collect::CollectNow;
 pub use error::ProcedureError;

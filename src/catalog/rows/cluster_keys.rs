@@ -30,6 +30,8 @@ record! {
         2 => pub wrapped: Bytes,
         /// When the next key took its place; 0 if this metadata has never had it as the present key.
         3 => pub retired: UnixMillis,
+        /// Whether the session tokens under this key are refused.
+        4 => pub has_ended_sessions: bool,
     }
 }
 

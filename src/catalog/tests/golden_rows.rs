@@ -320,7 +320,13 @@ fn shards(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
 }
 
 fn cluster_with_keys() -> ClusterRow {
-    let earlier = EarlierKey { id: "a".into(), wrapped: "b".into(), retired: UnixMillis(1), ..EarlierKey::default() };
+    let earlier = EarlierKey {
+        id: "a".into(),
+        wrapped: "b".into(),
+        retired: UnixMillis(1),
+        has_ended_sessions: true,
+        ..EarlierKey::default()
+    };
     let holder = KeyHolder {
         session: SessionId(2),
         node: NodeId(3),

@@ -151,7 +151,7 @@ pub struct TemporaryCredentials {
 }
 
 pub(super) struct TokenKey {
-    key: KeyRing,
+    pub(super) key: KeyRing,
     cluster: ClusterId,
 }
 

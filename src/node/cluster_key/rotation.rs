@@ -49,6 +49,12 @@ impl KeyChanger for KeyKeeper {
         self.page(turn, false).await.map_err(failed)
     }
 
+    async fn end_sessions(&self) -> Result<ClusterKeyPage, ProcedureError> {
+        let turn = &mut *self.turn.lock().await;
+        self.refuse_old_tokens(turn).await.map_err(failed)?;
+        self.page(turn, false).await.map_err(failed)
+    }
+
     async fn add(&self, key: SingleKey) -> Result<ClusterKeyPage, ProcedureError> {
         let turn = &mut *self.turn.lock().await;
         self.add_earlier(turn, &key).await.map_err(failed)?;
@@ -122,6 +128,14 @@ impl KeyKeeper {
             );
         }
         ensure!(self.store(&history.settle()).await?, CHANGED_MEANWHILE);
+        Ok(())
+    }
+
+    async fn refuse_old_tokens(&self, turn: &mut Turn) -> Result<()> {
+        let history = self.refresh(turn).await?;
+        ensure!(!history.is_rotating(), "a rotation is under way: finish it first");
+        ensure!(!history.keys.earlier.is_empty(), "the cluster has no earlier key: rotate the key first");
+        ensure!(self.store(&history.end_sessions()).await?, CHANGED_MEANWHILE);
         Ok(())
     }
 

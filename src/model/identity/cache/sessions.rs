@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_encryption::RingKeys;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::super::found::Session;
@@ -13,6 +14,8 @@ use crate::limits::{IDENTITY_FIRST_WAIT_MAX, SESSIONS_KEPT_MAX};
 
 pub(super) struct KeptSession {
     text: String,
+    /// The keys that opened the token. Once they change, the token is opened again.
+    keys: Arc<RingKeys>,
     session: Arc<Session>,
     subject: Subject,
     /// The identity of the source, from which `identity` was made.
@@ -69,7 +72,9 @@ impl Identities {
     }
 
     async fn find_session(&self, id: &str, text: &str) -> Result<Arc<Identity>, S3Error> {
-        let known = self.0.sessions.read().get(id).filter(|known| known.text == text).cloned();
+        let keys = self.0.token_key.key.keys();
+        let is_current = |known: &&Arc<KeptSession>| known.text == text && Arc::ptr_eq(&known.keys, &keys);
+        let known = self.0.sessions.read().get(id).filter(is_current).cloned();
         let (session, subject) = match &known {
             Some(known) => (Arc::clone(&known.session), known.subject.clone()),
             None => self
@@ -92,7 +97,8 @@ impl Identities {
         if sessions.len() >= SESSIONS_KEPT_MAX && !sessions.contains_key(id) {
             sessions.clear();
         }
-        let kept = KeptSession { text: text.to_owned(), session, subject, source, identity: Arc::clone(&identity) };
+        let kept =
+            KeptSession { text: text.to_owned(), keys, session, subject, source, identity: Arc::clone(&identity) };
         sessions.insert(id.to_owned(), Arc::new(kept));
         Ok(identity)
     }
