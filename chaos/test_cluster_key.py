@@ -101,6 +101,10 @@ def refusal_at_start(server):
     return server.logs().splitlines()[-1]
 
 
+def key_trouble(store, where="problems"):
+    return "".join(line["text"] for line in store.admin.status()[where] if line["kind"] == "cluster_key")
+
+
 def sign_in_with(store, answer):
     store.access_key, store.secret_key = answer["access_key"], answer["secret_key"]
 
@@ -211,8 +215,8 @@ def test_a_rotation_of_a_key_in_the_setting_survives_a_kill_at_each_step(own_ser
         server.settings = settings
         bodies |= fill(server.start(), number)
     assert "put that key back" in server.admin.refusal("cluster-key", "cancel")
-    for _ in range(2):
-        server.admin.command(*rotate)
+    for expected in (b"is %s now" % id_in(file).encode(), b"nothing was changed"):
+        assert expected in server.admin.command(*rotate).stdout
         server.kill()
         assert [state for _, state in states(server.start())] == ["present", "earlier"]
     assert objects_in(server.s3(), BUCKET) == bodies
@@ -251,6 +255,8 @@ def test_a_cluster_switches_only_when_every_process_has_the_key_and_replaces_a_l
     cluster.restart(second["name"])
     said = cluster.admin.refusal("cluster-key", "rotate", "--wait", "0s")
     assert f"{replicator['name']} (node" in said and "is stopped" in said
+    cluster.admin.command("cluster-key", "cancel")
+    assert id_in(shared) == id_in(own), "the key file has the present key again"
     cluster.start_processes([replicator])
     cluster.restart(second["name"])
 
@@ -263,6 +269,11 @@ def test_a_cluster_switches_only_when_every_process_has_the_key_and_replaces_a_l
     assert states(cluster)[0] == (id_in(own), "present")
     bodies |= fill(cluster, "new")
     assert objects_in(cluster.s3(1), BUCKET) == bodies
+
+    own.unlink()
+    wait_until(lambda: f"{second['name']} (node" in key_trouble(cluster), "the first gateway names the second")
+    shutil.copy(shared, own)
+    wait_until(lambda: not key_trouble(cluster), "the problem ends")
 
     for file in (own, shared, shared.with_suffix(".kept")):
         file.unlink()
@@ -323,7 +334,11 @@ def test_plain_objects_read_after_a_lost_key_is_replaced_and_all_after_it_turns_
         bodies |= fill(server, "new")
 
         assert [key["state"] for key in admin.call("cluster-key", "show")["keys"]] == ["present", "lost"]
-        admin.call("cluster-key", "add", found)
+        (tmp_path / "several").write_text("5a" * 32)
+        assert admin.run("cluster-key", "add", tmp_path / "several").returncode == 1
+        (tmp_path / "several").write_text(f"{'5a' * 32}\n{found.read_text()}\n")
+        keys = admin.call("cluster-key", "add", tmp_path / "several")["keys"]
+        assert [key["state"] for key in keys] == ["present", "earlier"]
         assert server.stop() == 0
         assert objects_in(server.start().s3(), BUCKET) == bodies
         assert old_root.list_buckets()["Buckets"]
@@ -376,3 +391,43 @@ def test_a_link_outlasts_a_rotation_and_is_made_again_after_a_replacement(own_re
     token = administer(west, "region", "invite", "--name", "east", "--endpoint", regions.to_west.url)["token"]
     admin.call("region", "join", token, "--name", "west", "--endpoint", regions.to_east.url)
     assert [region["name"] for region in admin.call("region", "list")["regions"]] == ["west"]
+
+
+def test_a_running_server_reports_its_lost_key_file_and_loses_nothing(own_server, tmp_path):
+    key_file, new = tmp_path / "device/key", tmp_path / "new"
+    key_file.parent.mkdir()
+    own_server.extra = ["--cluster-key-file", key_file]
+    server = start(own_server, disks=1)
+    bodies = fill(server, "old")
+    key_file.unlink()
+    wait_until(lambda: "only in its memory" in key_trouble(server), "the status warns")
+    assert server.admin.command("status", "--check=cluster", check=False).returncode == 1
+    assert "is its device mounted" in server.admin.refusal("cluster-key", "rotate")
+    assert not list(key_file.parent.iterdir())
+    rotate = ["cluster-key", "rotate", "--new-key-file", new, "--wait", "0s"]
+    assert "has not stored the new key" in server.admin.refusal(*rotate)
+    assert "incomplete" in key_trouble(server, "notices")
+    shutil.copy(new, key_file)
+    server.admin.command(*rotate)
+    assert not key_trouble(server) and server.stop() == 0
+    assert objects_in(server.start().s3(), BUCKET) == bodies
+
+
+def test_a_rotation_after_a_restore_stores_the_key_that_the_backup_did_not_know(own_server, tmp_path):
+    key_file, backup = tmp_path / "key", tmp_path / "backup"
+    own_server.extra = ["--cluster-key-file", key_file]
+    server = start(own_server, disks=1)
+    first = id_in(key_file)
+    bodies = fill(server, "old")
+    server.admin.command("metadata", "backup", backup)
+    server.admin.command("cluster-key", "rotate")
+    second = id_in(key_file)
+    assert server.stop() == 0
+    offline(server, "metadata", "restore", backup, "--replace", "--cluster-key-file", key_file)
+    assert "restored metadata uses" in key_trouble(server.start(), "notices")
+    wait_until(lambda: id_in(key_file) == first, "the key file has the present key")
+    server.admin.command("cluster-key", "rotate")
+    assert server.stop() == 0
+    key_file.with_suffix(".kept").unlink()
+    assert states(server.start()) == [(id_in(key_file), "present"), (second, "earlier"), (first, "earlier")]
+    assert objects_in(server.s3(), BUCKET) == bodies and not key_trouble(server, "notices")

@@ -100,6 +100,8 @@ problem_kinds! {
     Unknown "unknown" Cluster 0,
     /// Too few disks take writes.
     UploadsRefused "uploads_refused" Cluster 0,
+    /// A process has the cluster key only in its memory.
+    ClusterKey "cluster_key" Cluster 0,
     /// Fewer disks, nodes or zones may fail than the geometry suggests.
     WeakTolerance "weak_tolerance" Other 0,
     /// A backup of the metadata has failed, was skipped, or is too old.

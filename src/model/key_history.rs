@@ -118,11 +118,14 @@ impl KeyHistory {
         Ok(self)
     }
 
-    /// Notes the report of a process. Forgets the reports of the ended sessions of its node.
+    /// Notes the report of a process. Forgets the reports of the ended sessions of its node, and a report that says
+    /// nothing outside a rotation.
     pub fn report(mut self, holder: KeyHolder, running: &[RunningProcess]) -> Self {
         let is_running = |old: &KeyHolder| running.iter().any(|process| process.session == old.session);
         self.keys.holders.retain(|old| old.session != holder.session && (old.node != holder.node || is_running(old)));
-        self.keys.holders.push(holder);
+        if self.is_rotating() || holder.lacks_key {
+            self.keys.holders.push(holder);
+        }
         self
     }
 
@@ -130,6 +133,12 @@ impl KeyHistory {
     pub fn lagging(&self, running: &[RunningProcess], is_ready: impl Fn(&KeyHolder) -> bool) -> Vec<NodeId> {
         let has_reported = |session| self.keys.holders.iter().any(|one| one.session == session && is_ready(one));
         running.iter().filter(|process| !has_reported(process.session)).map(|process| process.node).collect()
+    }
+
+    /// Returns the node of each running process that has a report for which `matches` holds.
+    pub fn reporting(&self, running: &[RunningProcess], matches: impl Fn(&KeyHolder) -> bool) -> Vec<NodeId> {
+        let is_running = |holder: &KeyHolder| running.iter().any(|process| process.session == holder.session);
+        self.keys.holders.iter().filter(|one| matches(one) && is_running(one)).map(|one| one.node).collect()
     }
 
     /// Returns whether a node had stored the announced key when it last reported.
@@ -168,9 +177,12 @@ impl KeyHistory {
         self.settle()
     }
 
-    /// Stores `key` for decrypting, under the present key of `held`.
-    pub fn add(mut self, held: &HeldKeys, key: &SingleKey, entropy: &Entropy) -> Self {
-        let wrapped = held.present.wrap_key(key, entropy);
+    /// Stores `keys` for decrypting, under the present key `present`.
+    pub fn add(self, present: &SingleKey, keys: &[SingleKey], entropy: &Entropy) -> Self {
+        keys.iter().fold(self, |history, key| history.add_wrapped(key, present.wrap_key(key, entropy)))
+    }
+
+    fn add_wrapped(mut self, key: &SingleKey, wrapped: Bytes) -> Self {
         match self.keys.earlier.iter_mut().find(|earlier| earlier.id == key.id()) {
             Some(earlier) => earlier.wrapped = wrapped,
             None => self.keys.earlier.push(EarlierKey { id: key.id(), wrapped, ..EarlierKey::default() }),
@@ -249,9 +261,9 @@ mod tests {
         sim::run(4, |context| async move {
             let history = rotated(1, &context.entropy).replace(&key(2), UnixMillis(5));
             assert_eq!(held(&history, 2).lost, [key(1).id(), key(0).id()]);
-            let with_oldest = history.clone().add(&held(&history, 2), &key(0), &context.entropy);
+            let with_oldest = history.clone().add(&key(2), &[key(0)], &context.entropy);
             assert_eq!(held(&with_oldest, 2).lost, [key(1).id()]);
-            let with_lost = history.clone().add(&held(&history, 2), &key(1), &context.entropy);
+            let with_lost = history.clone().add(&key(2), &[key(1)], &context.entropy);
             assert!(held(&with_lost, 2).named().eq(&[key(2), key(1), key(0)]));
         });
     }
@@ -263,7 +275,13 @@ mod tests {
             let running = [1, 2].map(|session| RunningProcess { session: SessionId(session), node });
             let ready =
                 |session| KeyHolder { session: SessionId(session), node, stores_next: true, ..KeyHolder::default() };
-            let history = rotated(0, &context.entropy).report(ready(9), &running).report(ready(1), &running);
+            let settled = rotated(0, &context.entropy);
+            let lacking = settled.clone().report(KeyHolder { lacks_key: true, ..ready(1) }, &running);
+            assert_eq!(lacking.reporting(&running, |holder| holder.lacks_key), [node]);
+            assert_eq!(lacking.report(ready(1), &running), settled);
+
+            let announced = settled.clone().announce(&held(&settled, 0), &key(1), &context.entropy).unwrap();
+            let history = announced.report(ready(9), &running).report(ready(1), &running);
             assert_eq!(history.keys.holders, [ready(1)], "session 9 has ended");
             assert_eq!(history.lagging(&running, |holder| holder.stores_next), [node]);
             let history = history.report(ready(2), &running);

@@ -16,7 +16,7 @@ use cairn_events::TargetOutlets;
 use cairn_gateway::{Gateway, GatewaySettings, ImageSettings, Port};
 use cairn_http_server::entrance::Entrance;
 use cairn_images::Font;
-use cairn_jobs::{Job, Overview, Runner, Seat};
+use cairn_jobs::{Job, NamedSource, Overview, Runner, Seat};
 use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
@@ -218,7 +218,7 @@ pub(super) async fn start_edge(
     let replicator = edge.local.is_some().then_some(regions);
     let backups = Backups::new(model.clone(), edge.settings.backup_to.clone(), edge.node, edge.local.clone());
     let Jobs { runner, overview, stop_replicator } =
-        start_jobs(process, edge.node, &gateway, &collector, &backups, replicator);
+        start_jobs(process, edge.node, &gateway, &collector, &backups, &key_keeper, replicator);
     status.show_jobs(Arc::clone(&overview), Arc::clone(&backups));
 
     let parts = ProcessParts {
@@ -328,6 +328,7 @@ fn start_jobs(
     gateway: &Gateway,
     collector: &Collector,
     backups: &Arc<Backups>,
+    key_keeper: &Arc<KeyKeeper>,
     replicator: Option<LinkedRegions>,
 ) -> Jobs {
     let (context, model, logs) = (&process.context, gateway.model(), gateway.bucket_logs());
@@ -339,7 +340,8 @@ fn start_jobs(
         runner.start(&context.tasks, Seat::Gateway(model.objects().session().clone()), job);
     }
     let purpose = if replicator.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
-    let sources = problem_sources(model, node, &all_jobs);
+    let mut sources = problem_sources(model, node, &all_jobs);
+    sources.push(NamedSource { name: "the cluster key", source: Arc::clone(key_keeper) as _ });
     let overview = Arc::new(Overview::new(model.metadata().clone(), all_jobs, purpose).with_sources(sources));
     let jobs =
         ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets::new(model.clone()))) };

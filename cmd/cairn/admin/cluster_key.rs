@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use cairn_admin_listener::{
     AddClusterKey, AdvanceKeyRotation, BeginKeyRotation, CancelKeyRotation, ClusterKeyLine, ClusterKeyPage,
     ClusterKeyState, EndOldSessions, ShowClusterKey,
@@ -44,7 +44,13 @@ pub(super) fn command() -> Command {
         ))
         .subcommand(
             api_command("add", "Gives the cluster a key for reading, such as a lost key that has turned up")
-                .arg(file.help("file of the key")),
+                .arg(file.help("file with one or more keys"))
+                .arg(
+                    Arg::new("unknown")
+                        .long("unknown")
+                        .action(ArgAction::SetTrue)
+                        .help("also add keys of which the cluster has no record"),
+                ),
         )
         .subcommand(cluster_key_replace::command())
 }
@@ -61,13 +67,32 @@ pub(super) fn run(matches: &ArgMatches) -> Result<()> {
         "end-sessions" => output.print(&client.call(&EndOldSessions {})?, |_| {
             "within 5 seconds, all gateways refuse the sessions from before the last rotation\n".to_owned()
         }),
-        "add" => {
-            let file = matches.get_one::<PathBuf>("file").expect("clap requires it");
-            let key = ClusterKeySource::File(file.clone()).text()?.to_string();
-            output.print(&client.call(&AddClusterKey { key })?, describe)
-        }
+        "add" => add(client, output, matches),
         other => unreachable!("clap knows no admin cluster-key {other}"),
     })
+}
+
+fn add(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+    let source = ClusterKeySource::File(matches.get_one::<PathBuf>("file").expect("clap requires it").clone());
+    let keys = source.read(&cairn_runtime::production::system_entropy())?.held();
+    let mut page = client.call(&ShowClusterKey {})?;
+    let mut has_fitting_key = false;
+    for key in keys.all() {
+        let state = page.keys.iter().find(|known| known.id == key.to_string()).map(|known| known.state);
+        let is_added = state.map_or_else(|| matches.get_flag("unknown"), |state| state == ClusterKeyState::Lost);
+        if is_added {
+            page = client.call(&AddClusterKey { key: key.text().to_string() })?;
+        }
+        has_fitting_key |= is_added || state.is_some();
+        match (state, is_added) {
+            (Some(_), true) => eprintln!("key {key} was lost, and is usable again"),
+            (Some(_), false) => eprintln!("key {key} was usable already"),
+            (None, true) => eprintln!("key {key} is added"),
+            (None, false) => eprintln!("this cluster has no record of key {key}. To add it anyway, use --unknown"),
+        }
+    }
+    ensure!(has_fitting_key, "the file has no key of this cluster, and nothing was changed");
+    output.print(&page, describe)
 }
 
 fn rotate(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
@@ -80,6 +105,15 @@ fn rotate(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> 
     let begun = client.call(&BeginKeyRotation { new_key })?;
     let id = begun.id_of(ClusterKeyState::Announced).or_else(|| begun.id_of(ClusterKeyState::Present));
     let id = id.context("the answer names no key")?;
+    if !begun.is_rotating {
+        return output.print(&begun, |page| {
+            format!(
+                "nothing was changed: key {id} is the cluster key already. For another rotation, name a file that does \
+                 not exist\n\n{}",
+                describe(page)
+            )
+        });
+    }
     let order = AdvanceKeyRotation { id: id.to_owned(), skips_stopped: matches.get_flag("skip-stopped") };
     let wait = Duration::from_secs(*matches.get_one("wait").expect("it has a default"));
     let began = Instant::now();

@@ -24,7 +24,7 @@ const NAMES_SHOWN_MAX: usize = 50;
 pub(super) fn command() -> Command {
     let key_file = "file from which the processes will read the new key, which is made if it is missing. Leave it out \
                     if `cairn server` keeps the key on its disks";
-    let versions = "write the name of each lost version to this file";
+    let versions = "write the name of each lost version to this new file";
     Command::new("replace")
         .about("Installs a new cluster key after a loss. First lists what is lost with the old key, and asks")
         .arg(data_argument())
@@ -85,7 +85,9 @@ async fn replace(client: &MetadataClient, replacement: Replacement, place: &str,
     });
     let done =
         format!("\nthe cluster key is {} now. It is in {place}: copy it to a safe place\n", replacement.new_id());
-    replacement.perform(&pair).await?;
+    for id in replacement.perform(&pair).await? {
+        eprintln!("access key {id} stays unusable even with the lost key: the root account had too many keys");
+    }
     output.print(&shown, |_| {
         done + "the root account has a new key pair:\n"
             + &fields(&[("access key", &pair.access_key), ("secret key", &pair.secret_key)])
@@ -95,7 +97,9 @@ async fn replace(client: &MetadataClient, replacement: Replacement, place: &str,
 
 async fn list_losses(client: &MetadataClient, replacement: &Replacement, file: Option<&PathBuf>) -> Result<Losses> {
     let create = |path: &PathBuf| {
-        File::create_new(path).with_context(|| format!("cannot create {}", path.display())).map(BufWriter::new)
+        File::create_new(path)
+            .with_context(|| format!("cannot create {}: --list-objects needs a new file", path.display()))
+            .map(BufWriter::new)
     };
     let mut file = file.map(create).transpose()?;
     let mut note = |name: String| -> Result<()> {
@@ -144,7 +148,8 @@ fn describe(replacement: &Replacement, losses: &Losses, place: &str) -> String {
         text +=
             "a new key needs a finished upgrade, so this command finishes it: older releases cannot start any more\n";
     }
-    text += "nothing is deleted. If the lost key turns up, `cairn admin cluster-key add` makes all of this readable\n";
+    text +=
+        "no object is deleted. If the lost key turns up, `cairn admin cluster-key add` makes all of this readable\n";
     text + &format!("the new key will be in {place}\n")
 }
 

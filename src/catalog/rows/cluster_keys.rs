@@ -16,7 +16,7 @@ record! {
         3 => pub next: Option<NextKey>,
         /// Whether a rotation waits until all processes encrypt with the present key.
         4 => pub is_switching: bool,
-        /// The reports of the processes. Empty outside a rotation.
+        /// The reports of the processes. Outside a rotation, only a process that lacks the key reports.
         5 => pub holders: Vec<KeyHolder>,
     }
 }
@@ -46,16 +46,18 @@ record! {
 }
 
 record! {
-    /// The report of one gateway or replicator during a rotation of the cluster key.
+    /// The report of one gateway or replicator about its cluster keys.
     #[derive(Eq)]
     pub struct KeyHolder {
         1 => pub session: SessionId,
         2 => pub node: NodeId,
-        /// Whether the process would find the present key after a restart.
+        /// Whether the key file or setting of the process has the present key.
         3 => pub stores_present: bool,
         /// Whether the process decrypts with the announced key, and would find that key after a restart.
         4 => pub stores_next: bool,
         /// Id of the key with which the process encrypts.
         5 => pub encrypts_with: Bytes,
+        /// Whether the process could not start again, because its files have lost the key.
+        6 => pub lacks_key: bool,
     }
 }

@@ -332,6 +332,7 @@ fn cluster_with_keys() -> ClusterRow {
         node: NodeId(3),
         stores_present: true,
         stores_next: true,
+        lacks_key: true,
         encrypts_with: "c".into(),
         ..KeyHolder::default()
     };

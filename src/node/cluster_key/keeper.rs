@@ -10,18 +10,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use cairn_catalog::format::KEY_ROTATION_FORMAT;
 use cairn_catalog::query::GetOpenSessions;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::KeyHolder;
-use cairn_directories::cluster_key::advise_on;
+use cairn_directories::cluster_key::{StoredKeys, advise_on};
 use cairn_metadata::{MetadataClient, MetadataError, Route, WriterSession};
 use cairn_model::key_history::{HeldKeys, KeyHistory, RunningProcess};
 use cairn_model::{ClusterKey, SingleKey, WrongClusterKey};
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant, OnExit, boxed};
-use cairn_types::NodeId;
+use cairn_types::{NodeId, ShardId};
 
 use super::place::{KeyPlace, copy_to_disks};
+use super::problems::ONLY_IN_MEMORY;
 use crate::process::Process;
 use crate::{replicator, s3_edge};
 
@@ -41,18 +43,28 @@ pub(crate) struct KeyKeeper {
     pub(super) key: ClusterKey,
     pub(super) place: KeyPlace,
     session: WriterSession,
-    node: NodeId,
+    pub(super) node: NodeId,
     /// Whether this is `cairn server`. Any other session is then left over from a crash.
     pub(super) is_only_process: bool,
     pub(super) turn: tokio::sync::Mutex<Turn>,
+    pub(super) files: parking_lot::Mutex<FileState>,
+}
+
+/// What the last look at the key files has found.
+#[derive(Clone, Default)]
+pub(super) struct FileState {
+    /// Whether the process could not start again.
+    pub(super) lacks_key: bool,
+    /// Whether only the file `.kept` has the present key.
+    pub(super) has_key_aside: bool,
+    /// Why the copies on the disks are not up to date.
+    pub(super) copy_fault: Option<String>,
 }
 
 /// The right to read and change the keys of this process.
 #[derive(Default)]
 pub(super) struct Turn {
-    /// Why the copies on the disks were not up to date at the last attempt.
-    pub(super) copy_fault: Option<String>,
-    /// `None` unless the last attempt succeeded.
+    /// `None` unless the last attempt to copy the keys to the disks succeeded.
     copied: Option<Copied>,
 }
 
@@ -77,7 +89,16 @@ impl KeyKeeper {
     pub(crate) async fn start(process: &Process, parts: KeeperParts) -> Result<Arc<Self>> {
         let KeeperParts { key, place, session, node, is_only_process } = parts;
         let context = process.context.clone();
-        let keeper = Arc::new(Self { context, key, place, session, node, is_only_process, turn: Default::default() });
+        let keeper = Arc::new(Self {
+            context,
+            key,
+            place,
+            session,
+            node,
+            is_only_process,
+            turn: Default::default(),
+            files: Default::default(),
+        });
         if !is_only_process {
             let refreshed = keeper.refresh(&mut *keeper.turn.lock().await).await;
             refreshed.map_err(|error| error.downcast_ref().map(advise_on).unwrap_or(error))?;
@@ -111,7 +132,7 @@ impl KeyKeeper {
         }
     }
 
-    /// Reads the cluster's row and the key files, adopts their keys, and reports during a rotation. Returns the row's
+    /// Reads the cluster's row and the key files, adopts their keys, and reports if that is due. Returns the row's
     /// history, with the report.
     #[boxed]
     pub(super) async fn refresh(&self, turn: &mut Turn) -> Result<KeyHistory> {
@@ -126,25 +147,52 @@ impl KeyKeeper {
                 tracing::info!("this process encrypts with cluster key {} from now on", self.key);
             }
             let is_on_disks = self.copy(turn, &history).await;
-            if !history.is_rotating() {
-                return Ok(history);
+            let holder = self.holder(&history, &stored, is_on_disks);
+            // Several processes may share a key file, and must not write it at once. A server is alone.
+            let has_key_aside = self.files.lock().has_key_aside;
+            if self.is_only_process && has_key_aside {
+                let moved = self.place.promote(&self.key, &self.key.held().present).await;
+                moved.unwrap_or_else(|error| tracing::debug!("the present key stays in the file .kept: {error:#}"));
             }
-            let held = self.key.held();
-            let holder = KeyHolder {
-                session: self.session.id(),
-                node: self.node,
-                stores_present: is_on_disks || found.contains(&held.present),
-                // Only the key file itself counts: the folder around a mounted file may vanish with a container.
-                stores_next: held.next.as_ref().is_some_and(|next| is_on_disks || stored.main.contains(next)),
-                encrypts_with: held.present.id(),
-                ..KeyHolder::default()
-            };
-            if history.keys.holders.contains(&holder) {
+            let own = history.keys.holders.iter().find(|old| old.session == holder.session);
+            if own == (history.is_rotating() || holder.lacks_key).then_some(&holder)
+                || !self.can_report(&history).await?
+            {
                 return Ok(history);
             }
             let running = self.running().await?;
             self.store(&history.report(holder, &running)).await?;
         }
+    }
+
+    /// Returns the report of this process, and notes the state of its key files for the status page.
+    fn holder(&self, history: &KeyHistory, stored: &StoredKeys, is_on_disks: bool) -> KeyHolder {
+        let held = self.key.held();
+        // Only the key file itself counts: the folder around a mounted file may vanish with a container.
+        let stores = |key: &SingleKey| is_on_disks || stored.main.contains(key);
+        let starts = |key: &SingleKey| *key == held.present || Some(key) == held.next.as_ref();
+        let lacks_key = matches!(self.place, KeyPlace::Configured(_)) && !stored.all().any(starts);
+        let mut files = self.files.lock();
+        if lacks_key && !files.lacks_key {
+            let faults: String = stored.faults.iter().map(|fault| format!("{fault:#}. ")).collect();
+            tracing::error!("{faults}This process {ONLY_IN_MEMORY}");
+        }
+        files.lacks_key = lacks_key;
+        files.has_key_aside = !history.is_rotating() && !stores(&held.present) && stored.kept.contains(&held.present);
+        KeyHolder {
+            session: self.session.id(),
+            node: self.node,
+            stores_present: stores(&held.present),
+            stores_next: held.next.as_ref().is_some_and(stores),
+            encrypts_with: held.present.id(),
+            lacks_key,
+            ..KeyHolder::default()
+        }
+    }
+
+    async fn can_report(&self, history: &KeyHistory) -> Result<bool> {
+        Ok(history.keys.version > 0
+            || self.client().format(ShardId::ROOT, self.deadline()).await?.format >= KEY_ROTATION_FORMAT)
     }
 
     /// Brings the copies on the disks up to date. Returns whether the keys are kept there, and all copies are good.
@@ -157,12 +205,12 @@ impl KeyKeeper {
             return true;
         }
         let fault = copy_to_disks(disks, &self.key).await.err().map(|error| format!("{error:#}"));
-        if let Some(fault) = fault.as_ref().filter(|_| turn.copy_fault.is_none()) {
+        if let Some(fault) = fault.as_ref().filter(|_| self.files.lock().copy_fault.is_none()) {
             tracing::warn!("cannot keep a copy of the cluster key on every disk: {fault}");
         }
         turn.copied = fault.is_none().then_some(now);
-        turn.copy_fault = fault;
-        turn.copy_fault.is_none()
+        self.files.lock().copy_fault = fault;
+        turn.copied.is_some()
     }
 
     /// Stores a changed history. Returns `false` if another process has changed the row first.
@@ -178,7 +226,7 @@ impl KeyKeeper {
         if self.is_only_process {
             return Ok(vec![RunningProcess { session: self.session.id(), node: self.node }]);
         }
-        running_processes(self.client(), self.deadline()).await
+        Ok(running_processes(self.client(), self.deadline()).await?)
     }
 
     pub(super) fn client(&self) -> &MetadataClient {
@@ -191,7 +239,10 @@ impl KeyKeeper {
 }
 
 /// Returns the gateways and replicators with an open session. The session of a killed process stays for 30 s.
-pub(super) async fn running_processes(client: &MetadataClient, deadline: Instant) -> Result<Vec<RunningProcess>> {
+pub(super) async fn running_processes(
+    client: &MetadataClient,
+    deadline: Instant,
+) -> Result<Vec<RunningProcess>, MetadataError> {
     let mut sessions = client.query(Route::ROOT, GetOpenSessions, deadline).await?.sessions;
     sessions.retain(|one| [s3_edge::SESSION_PURPOSE, replicator::SESSION_PURPOSE].contains(&one.row.purpose.as_str()));
     Ok(sessions.iter().map(|one| RunningProcess { session: one.session, node: one.row.node }).collect())

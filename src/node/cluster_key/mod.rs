@@ -4,6 +4,7 @@
 mod keeper;
 pub mod losses;
 mod place;
+mod problems;
 pub mod replace;
 mod rotation;
 

@@ -50,29 +50,34 @@ impl KeyPlace {
         }
     }
 
-    /// Stores a key that is not announced yet, beside the key files.
-    pub(super) async fn keep(&self, key: &SingleKey) -> Result<()> {
+    /// Stores a key that is not announced yet, beside the key files. `present` is the id of the present key.
+    pub(super) async fn keep(&self, key: &SingleKey, present: &[u8]) -> Result<()> {
         let keys = [key.clone()];
         match self {
             Self::Disks(disks) => {
                 on_disks(disks, move |directory| keep_keys(&directory.join(CLUSTER_KEY_FILE), &keys)).await
             }
             Self::Configured(ClusterKeySource::File(path)) => {
+                // The folder may be the bare mount point of the device with the key.
+                let is_there = self.read().await.all().any(|key| key.id() == present);
+                ensure!(is_there, "{} lacks the present key: is its device mounted?", path.display());
                 on_file(path, move |path| check_replaceable(path).and_then(|()| keep_keys(path, &keys))).await
             }
             Self::Configured(_) => bail!("the key is in the setting cluster-key, which Cairn cannot change"),
         }
     }
 
-    /// Moves the announced key into the configured key file, if [`KeyPlace::keep`] has put it beside that file.
-    pub(super) async fn promote(&self, key: &ClusterKey) -> Result<()> {
+    /// Moves `wanted` into the configured key file, if that key is in the file `.kept` beside it.
+    pub(super) async fn promote(&self, key: &ClusterKey, wanted: &SingleKey) -> Result<()> {
         let Self::Configured(ClusterKeySource::File(path)) = self else { return Ok(()) };
-        let held = key.held();
         let stored = self.read().await;
-        let is_due = |next: &SingleKey| stored.kept.contains(next) && !stored.main.contains(next);
-        let Some(next) = held.next.clone().filter(is_due) else { return Ok(()) };
+        if stored.main.contains(wanted) || !stored.kept.contains(wanted) {
+            return Ok(());
+        }
+        let held = key.held();
+        let wanted = wanted.clone();
         let named: Vec<SingleKey> = held.named().cloned().collect();
-        on_file(path, move |path| check_replaceable(path).and_then(|()| store_keys(path, &next, &named))).await
+        on_file(path, move |path| check_replaceable(path).and_then(|()| store_keys(path, &wanted, &named))).await
     }
 }
 

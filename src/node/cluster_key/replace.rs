@@ -107,15 +107,14 @@ impl Replacement {
         self.new.to_string()
     }
 
-    /// Installs the new key, and gives the root account the key pair `pair`.
+    /// Installs the new key, and gives the root account the key pair `pair`. Returns the ids of the root
+    /// account's access keys that had to make room.
     #[boxed]
-    pub async fn perform(self, pair: &RootPair) -> Result<()> {
+    pub async fn perform(self, pair: &RootPair) -> Result<Vec<String>> {
         let entropy = &self.context.entropy;
-        let mut history = KeyHistory::of(&self.cluster).replace(&self.new, self.context.clock.wall());
+        let history = KeyHistory::of(&self.cluster).replace(&self.new, self.context.clock.wall());
+        let history = history.add(&self.new, &self.found_earlier, entropy);
         let key = ClusterKey::new(self.new.clone(), Vec::new(), entropy.clone());
-        for earlier in &self.found_earlier {
-            history = history.add(&key.held(), earlier, entropy);
-        }
         key.follow(&history, &[])?;
         self.store_key(&key)?;
         if self.finishes_upgrade {
@@ -127,7 +126,8 @@ impl Replacement {
         let stored = self.client.submit(Route::ROOT, history.command(), self.deadline()).await;
         stored.context("cannot install the new key: run the command again")?;
         let given = root_key::give(&self.context, &self.client, &key, pair, self.deadline()).await;
-        given.context("the new cluster key is installed, but no root key pair: run `cairn admin root-key`")?;
+        let retired =
+            given.context("the new cluster key is installed, but no root key pair: run `cairn admin root-key`")?;
         // The server's start would send the operator to a dead pair. That pair works again if the lost key turns up.
         for disk in self.disks.iter().filter(|disk| files::exists(&disk.join(ROOT_PAIR_FILE))) {
             let aside = disk.join(format!("{ROOT_PAIR_FILE}-of-key-{}", self.lost_id()));
@@ -136,7 +136,7 @@ impl Replacement {
                 tracing::warn!("cannot write the new root key pair to {}: {error:#}", disk.display());
             }
         }
-        Ok(())
+        Ok(retired)
     }
 
     fn store_key(&self, key: &ClusterKey) -> Result<()> {
@@ -193,8 +193,8 @@ async fn refuse_running(client: &MetadataClient, deadline: Instant) -> Result<()
     let running = running_processes(client, deadline).await?;
     let Some(process) = running.first() else { return Ok(()) };
     bail!(
-        "{} still runs, and has the cluster key in its memory. Do not stop it: `cairn admin cluster-key rotate` gives \
-         the cluster a new key, and loses nothing. If the process was killed just now, wait a minute",
+        "{} still runs, and has the cluster key in its memory. Do not stop it: `cairn admin cluster-key rotate \
+         --new-key-file FILE` loses nothing. If the process was killed just now, wait a minute",
         name_of(&register::members(client, deadline).await?.nodes, process.node)
     )
 }

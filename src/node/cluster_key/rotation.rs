@@ -5,6 +5,8 @@
 //! process has found it in its own key file or setting. From the announcement to the switch, either key starts a
 //! process.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, bail, ensure};
 use async_trait::async_trait;
 use cairn_admin_listener::backup_file::backup_mark;
@@ -22,6 +24,10 @@ use cairn_types::{ErrorKind, HasKind, NodeId, NodeState};
 use super::keeper::{KeyKeeper, Turn};
 use super::place::KeyPlace;
 use crate::register;
+
+/// How long a cancellation waits until all processes have seen the old key again, and its pause between two looks.
+const REPORT_WAIT_MAX: Duration = Duration::from_secs(4);
+const REPORT_PAUSE: Duration = Duration::from_millis(200);
 
 const CHANGED_MEANWHILE: &str = "the cluster's keys have changed meanwhile: run the command again";
 
@@ -88,7 +94,7 @@ impl KeyKeeper {
                 KeyPlace::Disks(_) => "the cluster key stays, because a disk cannot take the new one",
                 KeyPlace::Configured(_) => "give the new key with --new-key-file, because this process cannot store it",
             };
-            self.place.keep(&next).await.context(step)?;
+            self.place.keep(&next, &history.present).await.context(step)?;
             self.key.follow(&history, &[next])?;
         }
         ensure!(self.store(&announced).await?, CHANGED_MEANWHILE);
@@ -99,16 +105,26 @@ impl KeyKeeper {
     async fn take_steps(&self, turn: &mut Turn, order: &AdvanceKeyRotation) -> Result<()> {
         let mut history = self.refresh(turn).await?;
         if history.keys.next.as_ref().is_some_and(|next| hex(&next.id) == order.id) {
-            self.place.promote(&self.key).await.context("cannot move the new key from its file `.kept`")?;
+            let held = self.key.held();
+            // This process may have got no key yet. It then has no report, and holds the switch up.
+            let Some(next) = &held.next else { return Ok(()) };
+            self.place.promote(&self.key, next).await.context("cannot move the new key from its file `.kept`")?;
             history = self.refresh(turn).await?;
             let is_same = history.keys.next.as_ref().is_some_and(|next| hex(&next.id) == order.id);
-            if !is_same || !self.waiting_for(turn, &history, order.skips_stopped).await?.is_empty() {
+            if !is_same || !self.waiting_for(&history, order.skips_stopped).await?.is_empty() {
                 return Ok(());
             }
-            self.store(&history.switch(self.context.clock.wall())).await?;
+            let mut switched = history.switch(self.context.clock.wall());
+            // The metadata from a backup has forgotten the later keys. They must never be stored under an older key,
+            // so they have waited for this one.
+            let cluster = self.client().cluster_row(self.deadline()).await?;
+            if cluster.is_some_and(|cluster| cluster.restore.is_some()) {
+                switched = switched.add(next, &held.spare, &self.context.entropy);
+            }
+            self.store(&switched).await?;
             history = self.refresh(turn).await?;
         }
-        if history.keys.is_switching && self.waiting_for(turn, &history, true).await?.is_empty() {
+        if history.keys.is_switching && self.waiting_for(&history, true).await?.is_empty() {
             self.store(&history.settle()).await?;
         }
         Ok(())
@@ -116,10 +132,18 @@ impl KeyKeeper {
 
     /// Withdraws the announced key, unless a running process would then fail to start again.
     async fn withdraw(&self, turn: &mut Turn) -> Result<()> {
-        let history = self.refresh(turn).await?;
-        ensure!(history.keys.next.is_some(), "no key is announced. After the switch, only another rotation helps");
-        let running = self.running().await?;
-        if let Some(node) = history.lagging(&running, |holder| holder.stores_present).first() {
+        let give_up = self.context.clock.now() + REPORT_WAIT_MAX;
+        let (history, lagging) = loop {
+            let history = self.refresh(turn).await?;
+            ensure!(history.keys.next.is_some(), "no key is announced. After the switch, only another rotation helps");
+            self.place.promote(&self.key, &self.key.held().present).await.context("cannot put the old key back")?;
+            let lagging = history.lagging(&self.running().await?, |holder| holder.stores_present);
+            if lagging.is_empty() || self.context.clock.now() >= give_up {
+                break (history, lagging);
+            }
+            self.context.clock.sleep(REPORT_PAUSE).await;
+        };
+        if let Some(node) = lagging.first() {
             bail!(
                 "{} has not reported the present key {}: put that key back into its key file or setting, and run the \
                  command again",
@@ -145,13 +169,13 @@ impl KeyKeeper {
         ensure!(key.id() != history.present, "key {key} is the present key");
         let has_room = history.earlier(&key.id()).is_some() || history.keys.earlier.len() < KEY_ROTATIONS_MAX;
         ensure!(has_room, AnnounceError::TooManyKeys);
-        let added = history.add(&self.key.held(), key, &self.context.entropy);
+        let added = history.add(&self.key.held().present, std::slice::from_ref(key), &self.context.entropy);
         ensure!(self.store(&added).await?, CHANGED_MEANWHILE);
         Ok(())
     }
 
     /// Names the processes that keep the rotation from its next step.
-    async fn waiting_for(&self, turn: &Turn, history: &KeyHistory, skips_stopped: bool) -> Result<Vec<String>> {
+    async fn waiting_for(&self, history: &KeyHistory, skips_stopped: bool) -> Result<Vec<String>> {
         if !history.is_rotating() {
             return Ok(Vec::new());
         }
@@ -161,7 +185,7 @@ impl KeyKeeper {
             let lagging = history.lagging(&running, |holder| holder.encrypts_with == history.present);
             return Ok(lagging.iter().map(|node| format!("{} has not switched yet", name_of(&nodes, *node))).collect());
         }
-        let cause = turn.copy_fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
+        let cause = self.files.lock().copy_fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
         let lacks = |node| format!("{} has not stored the new key{cause}", name_of(&nodes, node));
         let mut waiting: Vec<String> =
             history.lagging(&running, |holder| holder.stores_next).into_iter().map(lacks).collect();
@@ -201,7 +225,7 @@ impl KeyKeeper {
         Ok(ClusterKeyPage {
             keys,
             is_rotating: history.is_rotating(),
-            waiting_for: self.waiting_for(turn, &history, skips_stopped).await?,
+            waiting_for: self.waiting_for(&history, skips_stopped).await?,
             files: self.place.files().iter().map(|file| file.display().to_string()).collect(),
         })
     }

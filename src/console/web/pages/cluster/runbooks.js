@@ -188,6 +188,12 @@ export const RUNBOOKS = {
     manual: "runbooks.md#CairnBackupFailed",
     steps: ["Mend the named cause.", "Then run `cairn admin job run backup --wait`."],
   },
+  cluster_key: {
+    title: "A process has the cluster key only in its memory",
+    short: "Cluster key",
+    manual: "cluster-key.md#a-key-file-is-gone",
+    steps: ["Do not stop the process.", "Put its key file back, or rotate the key with `--new-key-file`."],
+  },
   tier_unavailable: {
     title: "A tier does not answer",
     short: "Tier unavailable",
