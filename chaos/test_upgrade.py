@@ -61,6 +61,10 @@ def shards_that_differ(cluster):
     return [shard for shard in shards if len({member["digest"] for member in shard["members"]}) > 1]
 
 
+def newest_format(cluster):
+    return max(process["format"] for process in upgrade_status(cluster)["processes"])
+
+
 def file_states(directories):
     """Returns a value that changes with every write to these directories."""
     paths = [path for directory in map(Path, directories) for path in (directory, *directory.rglob("*"))]
@@ -102,6 +106,8 @@ def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_r
         roll(names[-1:], NEW)
         status = upgrade_status(cluster)
         assert (status["format"], status["can_roll_back"], status["obstacles"]) == (old_format, True, [])
+        new_format = newest_format(cluster)
+        assert new_format > old_format
         roll(names, OLD)
         assert b"nothing to finish" in upgrade_command(cluster, "finish").stdout
         roll(reversed(names), NEW)
@@ -111,14 +117,14 @@ def test_a_cluster_is_upgraded_rolled_back_and_upgraded_again_without_a_failed_r
 
     status = upgrade_status(cluster)
     assert (status["is_finished"], status["can_roll_back"], status["obstacles"]) == (True, False, [])
-    assert {shard["format"] for shard in status["shards"]} == {old_format + 1}
+    assert {shard["format"] for shard in status["shards"]} == {new_format}
     if NEW is STAND_IN:
         wait_until(lambda: NEW_COMMAND_APPLIED in gateway_log.read_text(), "a gateway sends the new command")
     quarantined = [path for path in cluster.log_paths() if "quarantined" in path.read_text()]
     print(f"{COUNTS_PREFIX}upgrade: {3 * len(names)} restarts, {len(quarantined)} quarantined")
     assert quarantined == [] and shards_that_differ(cluster) == []
 
-    wait_until(lambda: set(map(format_of, data_directories(cluster))) == {old_format + 1}, "all disks are marked")
+    wait_until(lambda: set(map(format_of, data_directories(cluster))) == {new_format}, "all disks are marked")
     for role in ("replicator", "gateway", "storage", "metadata"):
         assert_old_release_is_refused(cluster, cluster.processes(role)[0], status["processes"][0]["release"])
 
@@ -199,7 +205,6 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
     finally:
         finish.kill()
     assert {shard["format"] for shard in upgrade_status(cluster)["shards"]} == {old_format}
-    assert (first / "finishing").exists()
     assert b"was interrupted, run it again" in cluster.admin.command("status").stdout
     cluster.s3().create_bucket(Bucket="meanwhile")
 
@@ -215,9 +220,8 @@ def test_finish_sees_an_old_gateway_under_a_shared_name_and_is_completed_after_a
         cluster.start_processes([unmarked])
 
     assert b"is finished" in upgrade_command(cluster, "finish").stdout
-    assert {shard["format"] for shard in upgrade_status(cluster)["shards"]} == {old_format + 1}
+    assert {shard["format"] for shard in upgrade_status(cluster)["shards"]} == {newest_format(cluster)} != {old_format}
     assert cluster.admin.status()["upgrade"] is None
-    wait_until(lambda: not (first / "finishing").exists(), "the node admits the next release")
 
 
 def start_server(server, release, awaited_line):

@@ -14,7 +14,6 @@
 //! revoked      in a metadata or storage node: the serial numbers of revoked certificates, one on each line
 //! given-up     in a storage node: the ids of the metadata members that are excluded for good, one on each line
 //! removed      in a metadata node: a version number of this list, then the names of removed nodes, one on each line
-//! finishing    in a metadata node: exists while `cairn cluster upgrade finish` is incomplete (see `release.rs`)
 //! given-up-below  in a storage node: a node id; a restore has excluded all metadata nodes with lower ids
 //! format       the format number of the data, and the name of a release that can read it (see `release.rs`)
 //! claim        16 random bytes by which the cluster recognises the directory, even before it is used as a disk
@@ -209,7 +208,7 @@ pub fn keep_given_up_below(directory: &Path, below: NodeId) -> Result<()> {
 }
 
 /// Parses each line of a file, and skips damaged lines. A missing file counts as empty.
-pub(crate) fn read_lines<T: FromStr + Ord>(path: &Path) -> Result<BTreeSet<T>> {
+fn read_lines<T: FromStr + Ord>(path: &Path) -> Result<BTreeSet<T>> {
     let bytes = match files::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,

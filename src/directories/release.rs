@@ -4,10 +4,8 @@
 //! format, such as `1 0.1.0`. A process reads this file before it opens anything else in the directory. The layout of
 //! the line never changes, because the oldest release must understand a file that the newest release wrote.
 //!
-//! During `cairn cluster upgrade finish`, a metadata node writes the new format N + 1 into the file `format` while the
-//! cluster still has format N. Until the cluster has N + 1, the node also keeps the number N in the file `finishing`.
-//! Without that file, a release with format N + 2 could start in the directory, although it is two formats ahead of the
-//! cluster.
+//! No release is too new for a directory or a cluster. A process writes and sends what the format number allows, so it
+//! works beside every release that knows that format.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -22,8 +20,6 @@ use cairn_types::FormatNumber;
 
 use crate::FORMAT_FILE;
 use crate::credentials;
-
-const FINISHING_FILE: &str = "finishing";
 
 /// Returns the release of this process. Tests can set an environment variable so that a debug build acts as the next
 /// release. An optimised build ignores that variable.
@@ -44,11 +40,6 @@ pub enum WrongRelease {
          be rolled back", .required.format, .required.name
     )]
     TooOld { running: String, required: ReleaseInfo },
-    #[error(
-        "the data has format {found}, and a cluster cannot skip from there to release {running}: install release \
-         {next} first, and run `cairn cluster upgrade finish`"
-    )]
-    TooNew { running: String, found: FormatNumber, next: String },
 }
 
 /// Returns the oldest release that the cluster still accepts. Every process must be able to read that release's format.
@@ -59,8 +50,7 @@ pub fn required_by(root: &FormatRow) -> ReleaseInfo {
 
 /// Checks that a process of release `running` can join a cluster of many processes.
 pub fn check_can_join(running: &ReleaseInfo, root: &FormatRow) -> Result<(), WrongRelease> {
-    check_knows(running, &required_by(root))?;
-    check_skips_nothing(running, root.format)
+    check_knows(running, &required_by(root))
 }
 
 /// Checks that `running` knows the format of `required`.
@@ -69,15 +59,6 @@ pub fn check_knows(running: &ReleaseInfo, required: &ReleaseInfo) -> Result<(), 
         return Err(WrongRelease::TooOld { running: running.name.clone(), required: required.clone() });
     }
     Ok(())
-}
-
-/// Checks that `running` is at most one format ahead of `found`. Only neighbouring releases can work together.
-fn check_skips_nothing(running: &ReleaseInfo, found: FormatNumber) -> Result<(), WrongRelease> {
-    if running.format <= found.next() {
-        return Ok(());
-    }
-    let next = first_release_of(found.next()).map_or_else(|| format!("with format {}", found.next()), |next| next.name);
-    Err(WrongRelease::TooNew { running: running.name.clone(), found, next })
 }
 
 /// Checks that this binary knows the format of a data directory. Returns that format, if the directory has one.
@@ -96,34 +77,12 @@ pub fn mark_directory(directory: &Path, required: &ReleaseInfo) -> Result<()> {
     credentials::write_private(&directory.join(FORMAT_FILE), &format!("{} {}\n", required.format, required.name))
 }
 
-/// Checks that a metadata node of release `running` may open its directory. The check uses only the files in the
-/// directory. It cannot ask the root shard, because that shard might have no majority until this node runs.
-pub fn check_metadata_directory(running: &ReleaseInfo, directory: &Path) -> Result<()> {
-    let Some(mark) = read_mark(directory)? else { return Ok(()) };
-    check_knows(running, &mark).with_context(|| format!("cannot use {}", directory.display()))?;
-    let finishing = crate::read_lines::<u32>(&directory.join(FINISHING_FILE))?;
-    let reached = finishing.first().copied().map_or(mark.format, FormatNumber);
-    Ok(check_skips_nothing(running, reached)?)
-}
-
-/// Writes the file `format` of a metadata node. Also writes the file `finishing` if the cluster has not reached the
-/// required format yet, and deletes that file otherwise.
-pub fn mark_metadata_directory(directory: &Path, root: &FormatRow) -> Result<()> {
-    let (required, finishing) = (required_by(root), directory.join(FINISHING_FILE));
-    if root.format < required.format {
-        credentials::write_private(&finishing, &format!("{}\n", root.format))?;
-    } else if files::try_exists(&finishing)? {
-        files::remove_file(&finishing).with_context(|| format!("cannot delete {}", finishing.display()))?;
-    }
-    mark_directory(directory, &required)
-}
-
-/// Returns the target release of the next `cairn cluster upgrade finish`. If a `finish` was interrupted, the target
-/// stays the same. The result is never more than one format ahead of the cluster.
-pub fn upgrade_target<'a>(root: &FormatRow, mut running: impl Iterator<Item = &'a ReleaseInfo>) -> ReleaseInfo {
+/// Returns the target release of the next `cairn cluster upgrade finish`: the newest one that runs, or that the cluster
+/// requires already.
+pub fn upgrade_target<'a>(root: &FormatRow, running: impl Iterator<Item = &'a ReleaseInfo>) -> ReleaseInfo {
     let required = required_by(root);
-    let next = running.find(|release| release.format == root.format.next() && release.format > required.format);
-    next.cloned().unwrap_or(required)
+    let newer = running.filter(|release| release.format > required.format);
+    newer.max_by_key(|release| release.format).cloned().unwrap_or(required)
 }
 
 /// Returns the release of each process that uses the node `member`. Several gateways may share one node name, so the
@@ -154,8 +113,8 @@ fn read_mark(directory: &Path) -> Result<Option<ReleaseInfo>> {
 #[expect(clippy::disallowed_methods, reason = "the tests prepare and inspect real files")]
 mod tests {
     use super::{
-        FormatNumber, FormatRow, ReleaseInfo, WrongRelease, check_can_join, check_directory, check_metadata_directory,
-        mark_directory, mark_metadata_directory, upgrade_target,
+        FormatNumber, FormatRow, ReleaseInfo, WrongRelease, check_can_join, check_directory, mark_directory,
+        upgrade_target,
     };
 
     fn release(format: u32) -> ReleaseInfo {
@@ -163,12 +122,12 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_admits_its_own_release_and_the_next() {
+    fn a_cluster_admits_its_own_release_and_every_later_one() {
         let root = FormatRow { format: FormatNumber(5), required: Some(release(5)), ..FormatRow::default() };
         assert!(matches!(check_can_join(&release(4), &root), Err(WrongRelease::TooOld { .. })));
         assert_eq!(check_can_join(&release(5), &root), Ok(()));
         assert_eq!(check_can_join(&release(6), &root), Ok(()));
-        assert!(matches!(check_can_join(&release(7), &root), Err(WrongRelease::TooNew { .. })));
+        assert_eq!(check_can_join(&release(7), &root), Ok(()));
         let finishing = FormatRow { required: Some(release(6)), ..root };
         assert!(matches!(check_can_join(&release(5), &finishing), Err(WrongRelease::TooOld { .. })));
     }
@@ -196,17 +155,9 @@ mod tests {
     }
 
     #[test]
-    fn an_interrupted_finish_lets_no_metadata_node_skip_a_release() {
-        let made = tempfile::tempdir().expect("made");
-        let root =
-            |format| FormatRow { format: FormatNumber(format), required: Some(release(6)), ..FormatRow::default() };
-        let admitted = || [5, 6, 7, 8].map(|format| check_metadata_directory(&release(format), made.path()).is_ok());
-        let running = [release(8), release(7), release(6)];
-        mark_metadata_directory(made.path(), &root(5)).expect("written");
-        assert_eq!(admitted(), [false, true, false, false]);
-        assert_eq!(upgrade_target(&root(5), running.iter()), release(6));
-        mark_metadata_directory(made.path(), &root(6)).expect("written");
-        assert_eq!(admitted(), [false, true, true, false]);
-        assert_eq!(upgrade_target(&root(6), running.iter()), release(7));
+    fn the_target_of_an_upgrade_is_the_newest_release_that_runs_or_is_required() {
+        let root = FormatRow { format: FormatNumber(5), required: Some(release(6)), ..FormatRow::default() };
+        assert_eq!(upgrade_target(&root, [release(7), release(8), release(6)].iter()), release(8));
+        assert_eq!(upgrade_target(&root, [release(5)].iter()), release(6));
     }
 }

@@ -47,7 +47,7 @@ pub async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop>
     let trust = process.open_trust(&config.certificates, Role::Metadata)?;
     tracing::info!(name = trust.name(), "starting a metadata node");
     in_directory(&config.data, directories::refuse_minio_data).await?;
-    in_directory(&config.data, |data| release::check_metadata_directory(&release::own().info(), data)).await?;
+    in_directory(&config.data, release::check_directory).await?;
     let admin_listener = AdminListener::bind(&context, &config.common, process.credentials()).await?;
     let mut opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
     opener.settings.zone.clone_from(&config.zone);

@@ -162,8 +162,8 @@ impl Watcher {
                 ensure!(!marked.is_empty(), "the file `format` cannot be written on any disk");
             }
             Participant::Metadata { node, directory } => {
-                let root = root.clone();
-                in_directory(directory, move |directory| release::mark_metadata_directory(directory, &root)).await?;
+                let mark = required.clone();
+                in_directory(directory, move |directory| release::mark_directory(directory, &mark)).await?;
                 node.set_directory_format(required.format);
             }
         }

@@ -2,7 +2,7 @@
 
 A build for tests can pretend to be the next release. It is then called the stand-in
 (docs/internals/testing.md#the-stand-in-release). By default, the tests upgrade from this build to the stand-in. If
-CAIRN_PREVIOUS_BIN names the binary of the previous release, they upgrade from that binary to this build instead.
+CAIRN_PREVIOUS_BIN names the binary of an earlier release, they upgrade from that binary to this build instead.
 """
 
 import json
