@@ -52,7 +52,9 @@ def whole_log(server):
 def assert_recovers(store, bucket, expected):
     """Waits until writes work and nothing needs attention. Then all objects must be readable."""
     expected = expected | put_when_possible(store, bucket, objects("after"))
-    wait_until(lambda: store.admin.command("status", "--check=cluster", check=False).returncode == 0, "the status is clean")
+    wait_until(
+        lambda: store.admin.command("status", "--check=cluster", check=False).returncode == 0, "the status is clean"
+    )
     assert_all_read(store, bucket, expected)
     return expected
 
