@@ -9,6 +9,7 @@ import pytest
 
 from harness.deployment import Server
 from harness.load import Load, assert_all_read, put_all
+from harness.processes import run
 from harness.survival import (
     continue_after_loss,
     destroy,
@@ -108,6 +109,60 @@ def test_a_recovery_from_a_learner_that_was_away_warns_of_the_loss(own_server):
     mount(aside, second)
     destroy([first])
     assert "warning: if the voter went on alone" in continue_after_loss(own_server)
+    assert_all_read(own_server, BUCKET, expected)
+
+
+def damage_log(disk, key):
+    """Flips a bit in the log entry that has stored an object."""
+    (log,) = [path for path in (disk / "metadata" / "log").iterdir() if key.encode() in path.read_bytes()]
+    content = bytearray(log.read_bytes())
+    content[content.index(key.encode())] ^= 1
+    log.write_bytes(content)
+
+
+def test_a_damaged_voter_yields_to_a_learner_that_was_in_step(own_server):
+    expected = start_pair(own_server)
+    assert own_server.stop() == 0
+    damage_log(own_server.disks()[0], "before/1024")
+    assert "this member was the learner" in continue_after_loss(own_server)
+    assert_all_read(own_server, BUCKET, expected)
+
+
+def test_a_learner_that_was_away_does_not_silently_replace_a_damaged_voter(own_server):
+    expected = start_pair(own_server)
+    assert own_server.stop() == 0
+    first, second = own_server.disks()
+    aside = unmount(second)
+    expected |= put_all(own_server.start(), BUCKET, [("only on the first disk", 1024)])
+    assert own_server.stop() == 0
+    mount(aside, second)
+    damage_log(first, "before/1024")
+    command = launch_and_read_command(own_server)
+    assert own_server.stop() == 0
+    with pytest.raises(AssertionError, match=r"the voter, member 1 in \S+: loses 0 log entries"):
+        run_as_printed(command)
+    assert "continues alone" in run_as_printed(f"cairn admin metadata recover --data {first}")
+    assert_all_read(own_server.start(), BUCKET, expected)
+
+
+def test_an_old_copy_of_the_learner_is_replaced_on_its_own_disk(own_server):
+    expected = start_pair(own_server)
+    (learner,) = {member["node"] for member in members_of(own_server) if member["is_learner"]}
+    assert own_server.stop() == 0
+    first, second = own_server.disks()
+    old = own_server.directory / "old copy"
+    run(["cp", "-a", "--sparse=always", str(second), str(old)])
+    expected |= put_all(own_server.start(), BUCKET, [("later", 1024)])
+    wait_until_in_step(own_server)
+    assert own_server.stop() == 0
+    mount(old, second)
+    own_server.start()
+    wait_until(lambda: "old copy" in problems(own_server), "the learner is quarantined")
+    own_server.admin.show("metadata", "remove", str(learner))
+    wait_until_in_step(own_server)
+    own_server.kill()
+    destroy([first])
+    assert continue_after_loss(own_server)
     assert_all_read(own_server, BUCKET, expected)
 
 

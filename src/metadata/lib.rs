@@ -51,8 +51,8 @@ pub use log::OpenLogError;
 pub use node::{
     FirstMember, HostedShard, IdentityRecord, MemberFiles, MetadataNode, NodeIdentity, NodeParts, NodeSettings,
     OpenNodeError, RecoverError, Recovered, RecoveredShard, RecoveredShards, Restore, RestoreError, RestoredMember,
-    StartError, StoppedLog, StoppedMember, begin_alone, examine_member, give_up_members, read_identity, recover,
-    recover_shards, root_voters,
+    StartError, StoppedLog, StoppedMember, begin_alone, examine_member, give_up_members, preview_recovery,
+    read_identity, recover, recover_shards, root_voters,
 };
 pub use raft::{
     AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, SenderStart,

@@ -38,7 +38,12 @@ pub(crate) fn server_advice(places: &ServerPlaces<'_>, data_shards: u32) -> Opti
     let start = "Only if the members are lost for good, stop the server and run";
     Some(match remedy(&members, data_shards)? {
         Remedy::Recover(survivors) => {
-            let data = data(&|member| survivors.iter().any(|survivor| survivor.node == member.node));
+            // A damaged member continues only if it is named alone. Beside sound members, the command reads the
+            // damaged ones too: a damaged voter may be far ahead of its learner.
+            let is_named = |member: &NodeStatus| {
+                survivors.iter().any(|survivor| survivor.node == member.node || survivor.quarantine.is_empty())
+            };
+            let data = data(&is_named);
             format!("{start} `cairn admin metadata recover {data}`")
         }
         Remedy::Restore => {
@@ -63,7 +68,15 @@ pub(crate) fn cluster_advice(members: &[&NodeStatus], data_shards: u32) -> Optio
                  remaining metadata nodes";
     let alone = |member: &NodeStatus| {
         let data = data_arguments(std::slice::from_ref(&member.directory));
-        format!("{start}, and run `cairn admin metadata recover {data}` on the machine of {}", label(member))
+        let caution = quarantined_voter(member, members).map(|voter| {
+            format!(
+                ". But if this learner was behind, {} has newer changes: see \"Two disks, or two metadata nodes\" in \
+                 docs/operate/metadata.md first",
+                label(voter)
+            )
+        });
+        let caution = caution.unwrap_or_default();
+        format!("{start}, and run `cairn admin metadata recover {data}` on the machine of {}{caution}", label(member))
     };
     Some(match remedy(members, data_shards)? {
         Remedy::Recover(survivors) => match newest_in_all_shards(&survivors) {
@@ -78,6 +91,15 @@ pub(crate) fn cluster_advice(members: &[&NodeStatus], data_shards: u32) -> Optio
             label(first)
         ),
     })
+}
+
+/// Returns the sole voter of `learner`, if that voter answers but is quarantined.
+fn quarantined_voter<'a>(learner: &NodeStatus, members: &[&'a NodeStatus]) -> Option<&'a NodeStatus> {
+    let is_sole_voter = |node| learner.copies.iter().flat_map(|copy| &copy.voters).any(|set| set.nodes == [node]);
+    members
+        .iter()
+        .copied()
+        .find(|one| one.node != learner.node && !one.quarantine.is_empty() && is_sole_voter(one.node))
 }
 
 /// Returns the name in the node's certificate. A node leaves that name out when it answers its own process.
@@ -248,9 +270,11 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_member_is_named_only_if_nothing_better_is_left() {
+    fn a_damaged_member_is_named_alone_only_if_nothing_better_is_left() {
         let broken = |node, last| Some(damaged(member(node, &[], [last, last])));
-        assert_eq!(command([broken(1, 9), Some(member(2, &[1], [5, 5]))]).unwrap(), "recover --data /d2");
+        assert_eq!(command([broken(1, 9), Some(member(2, &[1], [5, 5]))]).unwrap(), "recover --data '/d{1...2}'");
+        let of_cluster = cluster_advice(&[&broken(1, 9).unwrap(), &member(2, &[1], [5, 5])], 1).unwrap();
+        assert!(of_cluster.contains("on the machine of m2. But if this learner was behind, m1 has newer changes"));
         assert_eq!(command([broken(1, 9), broken(2, 5)]).unwrap(), "recover --data /d1");
     }
 

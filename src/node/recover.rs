@@ -13,7 +13,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_directories as directories;
 use cairn_directories::release::{self, WrongRelease};
-use cairn_metadata::{MemberFiles, RecoveredShard, examine_member, give_up_members, recover_shards, root_voters};
+use cairn_metadata::{
+    MemberFiles, RecoveredShard, examine_member, give_up_members, preview_recovery, recover_shards, root_voters,
+};
 use cairn_runtime::production::{KvBudget, KvProfile, OpenDiskError};
 use cairn_runtime::{Context, boxed, files};
 use cairn_types::{ClusterId, NodeId, ShardId, UnixMillis};
@@ -41,6 +43,8 @@ struct Member {
     given_up_below: NodeId,
     /// Why the member is quarantined, for example because its log is damaged. `None` if it is undamaged.
     quarantine: Option<String>,
+    /// Whether the member is quarantined only because of its log. Unlike an old copy, it may have the newest changes.
+    has_damaged_log: bool,
 }
 
 impl Member {
@@ -101,7 +105,8 @@ pub async fn recover(context: &Context, data: &[PathBuf], data_shards: u32) -> R
     if let Some(survivors) = partial_survivors(&members, data_shards)? {
         return recover_each_shard(context, &survivors).await;
     }
-    let data_directory = &survivor(&members, data_shards)?.data_directory;
+    let survivor = survivor(&members, data_shards)?;
+    let data_directory = &learner_or_voter(context, survivor, &members, data).await?.data_directory;
     let MemberFiles { disk, kv, release } = open_files(data_directory)?;
     let recovered = cairn_metadata::recover(context, disk, kv, release).await;
     let recovered = recovered.with_context(|| format!("cannot recover {}", data_directory.display()))?;
@@ -112,6 +117,62 @@ pub async fn recover(context: &Context, data: &[PathBuf], data_shards: u32) -> R
     text += &describe_shards(&recovered.shards, context.clock.wall());
     let text = text + SERVER_ADVICE + CHECK_ADVICE;
     Ok(Recovery { shards, faults, text })
+}
+
+/// Returns `survivor`, unless it is a learner whose damaged voter has further entries. The learner may then be weeks
+/// behind, or may lack only unacknowledged entries. So the operator must choose, by naming one of the two in `data`.
+async fn learner_or_voter<'a>(
+    context: &Context,
+    survivor: &'a Member,
+    members: &'a [Member],
+    data: &[PathBuf],
+) -> Result<&'a Member> {
+    let preview = async |member: &Member| -> Result<Vec<RecoveredShard>> {
+        Ok(preview_recovery(context, open_files(&member.data_directory)?).await?)
+    };
+    let is_named = |member: &Member| {
+        data.iter().any(|path| std::path::absolute(path).is_ok_and(|path| path == member.data_directory))
+    };
+    for voter in not_given_up(members).into_iter().filter(|one| one.has_damaged_log && one.node != survivor.node) {
+        let of_learner = preview(survivor).await?;
+        if !of_learner.iter().any(|shard| shard.was_learner && shard.lost_members.contains(&voter.node)) {
+            continue;
+        }
+        // A voter that cannot be read is no alternative.
+        let Ok(of_voter) = preview(voter).await else { continue };
+        if of_voter.len() < of_learner.len() || further_entries(&of_voter, &of_learner) == 0 {
+            continue;
+        }
+        return match (is_named(voter), is_named(survivor)) {
+            (true, false) => Ok(voter),
+            (false, true) => Ok(survivor),
+            _ => bail!(
+                "the voter's log is damaged, but has entries that the learner lacks. If the learner was behind, these \
+                 are acknowledged changes. Nothing was changed. Choose one to continue with, and name only its \
+                 directory with --data:\n  the voter, {}\n  the learner, {}",
+                describe_choice(voter, &of_voter, &of_learner),
+                describe_choice(survivor, &of_learner, &of_voter)
+            ),
+        };
+    }
+    Ok(survivor)
+}
+
+/// Counts the log entries that `own` has and `other` lacks.
+fn further_entries(own: &[RecoveredShard], other: &[RecoveredShard]) -> u64 {
+    let last_of_other = |shard| other.iter().find(|theirs| theirs.shard == shard).map_or(0, |theirs| theirs.last.0);
+    own.iter().map(|shard| shard.last.0.saturating_sub(last_of_other(shard.shard))).sum()
+}
+
+fn describe_choice(member: &Member, own: &[RecoveredShard], other: &[RecoveredShard]) -> String {
+    let last_change = own.iter().filter_map(|shard| shard.last_change).max();
+    format!(
+        "member {} in {}: loses {} log entries; last kept change: {}",
+        member.node.0,
+        member.data_directory.display(),
+        further_entries(other, own),
+        last_change.map_or_else(|| "unknown".to_owned(), |time| time.to_string())
+    )
 }
 
 /// Recovers from several members. Each shard that has no majority among `survivors` continues on a single one of them.
@@ -165,7 +226,7 @@ fn describe_shards(shards: &[RecoveredShard], now: UnixMillis) -> String {
 fn describe_learner(shards: &[RecoveredShard]) -> Option<String> {
     let of_learner = || shards.iter().filter(|shard| shard.was_learner);
     of_learner().next()?;
-    Some(match of_learner().map(|shard| shard.lacked_entries).sum::<u64>() {
+    let loss = match of_learner().map(|shard| shard.lacked_entries).sum::<u64>() {
         0 => "this member was the learner. It has every change that was acknowledged while it was in step\n\
               warning: if the voter went on alone, because this member was missing, slow or full, those changes are \
               lost. This member has no record of that, but cannot rule it out\n"
@@ -174,7 +235,8 @@ fn describe_learner(shards: &[RecoveredShard]) -> Option<String> {
             "warning: this member was the learner, and was behind. The voter had gone on alone, so acknowledged \
              changes are lost: at least {lacked} log entries\n"
         ),
-    })
+    };
+    Some(loss + "never start the old voter without this member: it would serve its old metadata\n")
 }
 
 fn describe_shard(shard: &RecoveredShard) -> String {
@@ -240,6 +302,7 @@ async fn member(context: &Context, data_directory: &Path) -> Result<Option<Membe
     let disk = directories::open(data_directory, directories::METADATA)?;
     let stopped = examine_member(context, disk).await?;
     Ok(stopped.map(|stopped| Member {
+        has_damaged_log: stopped.quarantine.is_some() && stopped.identity.quarantine.is_empty(),
         data_directory: data_directory.to_owned(),
         cluster: stopped.identity.cluster,
         node: stopped.identity.node,
@@ -352,6 +415,7 @@ mod tests {
             given_up: Vec::new(),
             given_up_below: NodeId(0),
             quarantine: quarantine.map(str::to_owned),
+            has_damaged_log: quarantine.is_some(),
         }
     }
 

@@ -61,7 +61,7 @@ pub use self::identity::{HostedShard, IdentityRecord, NodeIdentity, give_up_memb
 pub use self::offline::{FirstMember, StoppedLog, begin_alone};
 pub use self::open::{OpenNodeError, StoppedMember, examine_member};
 pub use self::recover::{RecoverError, Recovered, RecoveredShard, recover};
-pub use self::recover_shards::{MemberFiles, RecoveredShards, recover_shards, root_voters};
+pub use self::recover_shards::{MemberFiles, RecoveredShards, preview_recovery, recover_shards, root_voters};
 pub use self::restore::{Restore, RestoreError, RestoredMember};
 pub use self::settings::NodeSettings;
 pub(crate) use self::shard::Shard;

@@ -93,11 +93,22 @@ pub async fn recover_shards(context: &Context, survivors: Vec<MemberFiles>) -> R
 /// Returns the number of voters of the root shard, as a stopped member knows them; 0 if it has no copy of that shard.
 #[boxed]
 pub async fn root_voters(context: &Context, member: MemberFiles) -> Result<usize, RecoverError> {
+    let shards = read_shards(context, member).await?;
+    Ok(shards.get(&ShardId::ROOT).map_or(0, |root| root.membership.voter_ids().count()))
+}
+
+/// Returns what a recovery from this stopped member alone would keep of each shard. The member may be quarantined.
+#[boxed]
+pub async fn preview_recovery(context: &Context, member: MemberFiles) -> Result<Vec<RecoveredShard>, RecoverError> {
+    Ok(read_shards(context, member).await?.into_values().map(|shard| shard.report).collect())
+}
+
+async fn read_shards(context: &Context, member: MemberFiles) -> Result<BTreeMap<ShardId, Survivor>, RecoverError> {
     let context = Context { tasks: context.tasks.child(), ..context.clone() };
     let node = StoppedNode::open(&context, member).await?;
     node.log.close().await;
     context.tasks.shutdown(STOP_GRACE).await;
-    Ok(node.shards.get(&ShardId::ROOT).map_or(0, |root| root.membership.voter_ids().count()))
+    Ok(node.shards)
 }
 
 /// Decides which survivor continues alone in each shard that has lost its majority, and which nodes are given up.
