@@ -13,7 +13,7 @@ use cairn_runtime::{Clock, Context, Instant, OnExit};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 
-use crate::limits::{HEARTBEAT_DELAY_MAX, WAITING_HEARTBEAT_INTERVAL};
+use crate::limits::{ELECTION_MAX, HEARTBEAT_DELAY_MAX, MEMBER_SILENCE_MAX, WAITING_HEARTBEAT_INTERVAL};
 use crate::network::Elections;
 use crate::state::ShardRaft;
 
@@ -22,6 +22,8 @@ pub(super) struct Heartbeats {
     interval: Duration,
     /// When this member last accepted a message of a leader.
     last_heard: Mutex<Option<Instant>>,
+    /// When this member was last seen leading with the consent of a majority.
+    last_led: Mutex<Option<Instant>>,
     /// When `take_turn_for_raft` last returned `true`.
     last_turn: Mutex<Option<Instant>>,
 }
@@ -35,7 +37,13 @@ impl Heartbeats {
         interval: Duration,
     ) -> Arc<Self> {
         let clock = context.clock.clone();
-        let heartbeats = Arc::new(Self { clock, interval, last_heard: Mutex::default(), last_turn: Mutex::default() });
+        let heartbeats = Arc::new(Self {
+            clock,
+            interval,
+            last_heard: Mutex::default(),
+            last_led: Mutex::default(),
+            last_turn: Mutex::default(),
+        });
         let (running, tasks) = (Arc::clone(&heartbeats), context.tasks.clone());
         context.tasks.spawn("heartbeats", OnExit::Ignore, async move {
             select(tasks.shutdown_requested(), running.run(&raft, &elections)).await;
@@ -45,6 +53,13 @@ impl Heartbeats {
 
     pub(super) fn note_leader_message(&self) {
         *self.last_heard.lock() = Some(self.clock.now());
+    }
+
+    /// Returns whether this member has lost touch with the majority of its shard, as a follower or as a leader.
+    pub(super) fn is_cut_off(&self) -> bool {
+        let last_heard = *self.last_heard.lock();
+        let in_touch = last_heard.max(*self.last_led.lock());
+        in_touch.is_some_and(|time| self.clock.now() >= time + MEMBER_SILENCE_MAX)
     }
 
     /// Returns whether a heartbeat that was answered without Raft should still be passed on to Raft.
@@ -60,6 +75,9 @@ impl Heartbeats {
     async fn run(&self, raft: &ShardRaft, elections: &Elections) {
         while raft.metrics().borrow_watched().running_state.is_ok() {
             let is_leader = raft.is_leader();
+            if has_majority(raft) {
+                *self.last_led.lock() = Some(self.clock.now());
+            }
             let has_leader = is_leader || !self.misses_leader();
             raft.runtime_config().tick(!has_leader);
             elections.resume(has_leader && raft.server_metrics().borrow_watched().current_leader.is_some());
@@ -73,4 +91,14 @@ impl Heartbeats {
     fn misses_leader(&self) -> bool {
         self.last_heard.lock().is_none_or(|heard| self.clock.now() >= heard + self.interval + HEARTBEAT_DELAY_MAX)
     }
+}
+
+/// Returns whether this member leads, and a majority has just confirmed that.
+pub(super) fn has_majority(raft: &ShardRaft) -> bool {
+    let metrics = raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let is_only_voter = metrics.membership_config.membership().voter_ids().eq([metrics.id]);
+    let is_confirmed =
+        metrics.last_quorum_acked.as_ref().is_some_and(|at| openraft::Instant::elapsed(&**at) < ELECTION_MAX);
+    metrics.state.is_leader() && (is_confirmed || is_only_voter)
 }

@@ -9,8 +9,8 @@ use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_types::{LogIndex, NodeId, ShardId};
 use openraft::async_runtime::WatchReceiver;
 
+use super::heartbeats::has_majority;
 use super::{HostedShard, Node, Shard};
-use crate::limits::ELECTION_MAX;
 use crate::raft::{LogId, LogIdRecord, VoterSet};
 use crate::service::{DigestAt, MemberStatus, NodeStatus, ShardCopy, ShardStatus};
 
@@ -105,12 +105,11 @@ impl Shard {
         };
         let DigestRow { index: digest_index, digest } = self.state.progress().digest;
         let is_stalled = self.state.is_stalled(self.clock().now());
-        let is_confirmed =
-            metrics.last_quorum_acked.as_ref().is_some_and(|at| openraft::Instant::elapsed(&**at) < ELECTION_MAX);
         ShardStatus {
             shard: self.id,
             committed: index(metrics.local_committed),
-            has_majority: metrics.state.is_leader() && (is_confirmed || is_only_voter),
+            has_majority: has_majority(&self.raft),
+            is_cut_off: self.heartbeats.is_cut_off(),
             leader: metrics.current_leader,
             term: metrics.current_term,
             last: LogIndex(last),

@@ -70,6 +70,9 @@ record! {
         110 => pub committed: LogIndex,
         /// Whether this member leads, and a majority has just confirmed that.
         111 => pub has_majority: bool,
+        /// Whether this member has neither heard from a leader nor led a majority for `MEMBER_SILENCE_MAX`. Such a
+        /// member cannot know how far it is behind.
+        120 => pub is_cut_off: bool,
     }
 }
 

@@ -17,6 +17,26 @@ async fn assert_shards_commit(cluster: &TestCluster) {
     }
 }
 
+/// The node leads some shards and follows in others. In both roles it sees no sign of its lag.
+#[test]
+fn a_node_that_its_peers_cannot_reach_says_that_it_is_cut_off() {
+    SimWorld::run(390, |world| async move {
+        let cluster = TestCluster::created(&world, 3).await;
+        cluster.sleep(seconds(30)).await;
+        let cut_off = |place| cluster.node(place).status().shards.iter().filter(|shard| shard.is_cut_off).count();
+        let addresses: Vec<_> = cluster.hosts.iter().map(|host| host.address()).collect();
+        for place in 0..3 {
+            let others: Vec<_> = addresses.iter().copied().filter(|other| *other != addresses[place]).collect();
+            world.net().partition(&[addresses[place]], &others);
+            cluster.sleep(seconds(15)).await;
+            assert_eq!([0, 1, 2].map(cut_off), [0, 1, 2].map(|one| if one == place { 3 } else { 0 }));
+            world.net().heal_all();
+            cluster.sleep(seconds(20)).await;
+            assert_eq!([0, 1, 2].map(cut_off), [0; 3]);
+        }
+    });
+}
+
 #[test]
 fn shards_go_on_if_a_node_dies_just_after_another_was_removed() {
     SimWorld::run(391, |world| async move {

@@ -78,8 +78,14 @@ impl Responses {
         if !status.quarantine.is_empty() {
             return Some(format!("it is quarantined, because {}", status.quarantine));
         }
-        let stopped = status.shards.iter().find(|theirs| theirs.shard == shard && !theirs.failure.is_empty());
-        stopped.map(|theirs| format!("it has stopped, because {}", theirs.failure))
+        let theirs = status.shards.iter().find(|theirs| theirs.shard == shard)?;
+        if !theirs.failure.is_empty() {
+            return Some(format!("it has stopped, because {}", theirs.failure));
+        }
+        // Without a leader, all members are cut off, and none of them is at fault.
+        let is_led_by_another = || self.leader_of(shard).is_some_and(|led| led.leader != Some(node));
+        (theirs.is_cut_off && is_led_by_another())
+            .then(|| "its leader cannot reach it, so check the network between the metadata nodes".to_owned())
     }
 }
 
@@ -346,6 +352,20 @@ mod tests {
             Some("its node does not answer"),
         ];
         assert_eq!((lines[0].leader, failures), (Some(1), expected.into()));
+    }
+
+    #[test]
+    fn a_member_that_its_leader_cannot_reach_stores_nothing() {
+        let can_store = |leader| {
+            let node = |node, is_cut_off| {
+                let shard = ShardStatus { leader, is_cut_off, ..ShardStatus::default() };
+                (node, NodeStatus { node, is_started: true, shards: vec![shard], ..NodeStatus::default() })
+            };
+            let metadata = [node(NodeId(1), false), node(NodeId(2), true)].into();
+            Responses { metadata, ..Responses::default() }.can_store(NodeId(2), ShardStatus::default().shard)
+        };
+        assert!(!can_store(Some(NodeId(1))));
+        assert!(can_store(None), "it is not at fault in a shard without a leader");
     }
 
     #[test]
