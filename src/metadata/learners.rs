@@ -37,6 +37,8 @@ struct Pace {
     released: u64,
     /// Whether the shard has reached `METADATA_COPIES_FORMAT`. Until then, older releases may read the messages.
     has_format: bool,
+    /// Whether a learner has said that this voter was given up, or is an old copy.
+    is_refused: bool,
     learners: BTreeMap<NodeId, Learner>,
 }
 
@@ -115,6 +117,19 @@ impl Learners {
     /// Notes that the log of `member` lacks an entry that the leader expected there.
     pub(crate) fn note_conflict(&self, member: NodeId) {
         self.pace.send_if_modified(|pace| pace.learners.get_mut(&member).map(|learner| learner.stored = 0).is_some());
+    }
+
+    /// Notes that `member` refuses this node for good. Among several voters such a node just loses its majority, but a
+    /// sole voter would go on alone.
+    pub(crate) fn note_refusal(&self, member: NodeId) {
+        self.pace.send_if_modified(|pace| {
+            pace.is_refused |= pace.learners.contains_key(&member);
+            false
+        });
+    }
+
+    pub(crate) fn is_refused(&self) -> bool {
+        self.pace.borrow().is_refused
     }
 
     pub(crate) fn is_in_step(&self, member: NodeId) -> bool {

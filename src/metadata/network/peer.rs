@@ -207,6 +207,9 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         // This works because Raft itself enforces its timeout only for heartbeats.
         let limit = option.soft_ttl() + sending_time(&request.entries);
         let answer = self.call(limit, |peer, until| async move { peer.append(call, until).await }).await;
+        if matches!(answer, Err(ServiceError::StaleGeneration)) {
+            self.parts.learners.note_refusal(self.target);
+        }
         if let Ok(answer) = &answer {
             self.parts.low_space.note(self.target, answer.short_of_space);
             if answer.stored {

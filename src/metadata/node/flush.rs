@@ -1,5 +1,5 @@
 //! Flushes the rows of a node to disk, so that old log entries can be purged (deleted). Also detects a failed log,
-//! failed shards and low disk space.
+//! failed shards, a learner's refusal and low disk space.
 //!
 //! While a leader sends a *copy* of a shard's rows (a snapshot) to another member, it keeps the log entries that this
 //! member will need afterwards. Those entries stay on disk. This module limits the memory that their index takes.
@@ -31,6 +31,12 @@ pub(super) async fn run(node: Arc<Node>) {
             node.stop_shards().await;
             context.tasks.shutdown_requested().await;
             return;
+        }
+        // This check is more frequent than `LEARNER_WAIT_MAX`, so a write that waits for the learner is not answered.
+        if node.all_shards().iter().any(|shard| shard.learners.is_refused()) {
+            let reason = "its learner has seen a later start of this node, or knows that the node was given up: the \
+                          directory is an old copy";
+            node.quarantine_for(reason).await;
         }
         node.stop_failed_shards().await;
         node.exports.drop_idle(context.clock.now());

@@ -243,6 +243,17 @@ fn the_old_voter_is_refused_after_a_recovery() {
 }
 
 #[test]
+fn a_voter_that_ran_during_the_recovery_stops_as_soon_as_it_reaches_its_learner() {
+    SimWorld::run(12, |world| async move {
+        let mut pair = Pair::start(&world).await;
+        pair.cluster.crash(LEARNER).await;
+        pair.cluster.recover(LEARNER).await;
+        pair.cluster.sleep(2 * LEARNER_WAIT_MAX).await;
+        assert!(pair.cluster.node(VOTER).quarantine().is_some());
+    });
+}
+
+#[test]
 fn the_learner_refuses_an_old_copy_of_the_voter_and_keeps_the_later_writes() {
     SimWorld::run(11, |world| async move {
         let mut pair = Pair::start(&world).await;
