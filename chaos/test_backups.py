@@ -1,11 +1,13 @@
 """The job `backup`, with the commands in docs/operate/backup.md."""
 
 import os
+import re
 import shutil
 import urllib.request
 from pathlib import Path
 
 import pytest
+
 from harness import manual
 from harness.deployment import Server, configure
 from harness.devices import MIB, Device
@@ -131,6 +133,8 @@ def test_a_rotation_of_the_cluster_key_is_followed_by_a_backup_that_the_new_key_
     server.admin.command("cluster-key", "rotate")
     wait_until(lambda: server.admin.status()["backup"]["files"] != [str(old)], "a new backup is written", 180)
     lose_metadata(server)
+    # A restore would find the old key in this file.
+    (server.disks()[0] / "cluster-key.kept").unlink()
     assert b"another cluster key" in restore(server, old, check=False).stderr
     restore(server)
     assert_all_read(server.start(), BUCKET, expected)
@@ -141,7 +145,7 @@ def test_three_backups_are_kept_and_other_files_stay(own_server, tmp_path):
     start_filled(server, 1, folder)
     (first,) = back_up(server)
     # These files look like older backups of this very cluster.
-    lookalike = f"cairn-{server.admin.status()['cluster']}-20200101T000000.000Z-00000000.backup"
+    lookalike = f"cairn-{server.admin.status()['cluster']}-20200101T000000.000Z-00000000-00000001.backup"
     foreign = {folder / name for name in ("notes.txt", lookalike, f"{lookalike}.partial")}
     for file in foreign:
         shutil.copy(first, file)
@@ -154,8 +158,10 @@ def test_three_backups_are_kept_and_other_files_stay(own_server, tmp_path):
 
     assert server.stop() == 0
     server.settings = {"CAIRN_BACKUP_TO": str(tmp_path / "second")}
-    (moved,) = back_up(server.start())
-    assert moved.parent == tmp_path / "second" and set(folder.iterdir()) == {*files[1:], *foreign}
+    # This server may be a clone of the machine, whose original needs the first folder.
+    server.start()
+    moved = [back_up(server)[0] for _ in range(4)]
+    assert set((tmp_path / "second").iterdir()) == set(moved[1:]) and set(folder.iterdir()) == {*files, *foreign}
 
 
 def test_a_restored_copy_leaves_the_backups_of_the_original_in_a_shared_folder(own_server, tmp_path):
@@ -167,6 +173,49 @@ def test_a_restored_copy_leaves_the_backups_of_the_original_in_a_shared_folder(o
     server.start().admin.show("metadata", "finish-restore")
     own = [back_up(server)[0] for _ in range(4)]
     assert set(folder.iterdir()) == {*original, *own[1:]}
+
+
+def test_a_restore_does_not_take_the_backup_of_a_copy_for_the_newest_one(own_server, tmp_path):
+    server, copy, folder = own_server, Server(tmp_path / "copy"), tmp_path / "shared"
+    expected = start_filled(server, 1, folder)
+    back_up(server)
+    assert server.stop() == 0
+    copy.disk_count, copy.settings = 1, server.settings
+    copy.data.mkdir(parents=True, exist_ok=True)
+    run(["cp", "-a", "--sparse=always", server.disks()[0], copy.disks()[0]])
+    expected |= put_all(server.start(), BUCKET, [("only in the original", MIB)])
+    (own,) = back_up(server)
+    try:
+        (foreign,) = back_up(copy.start())
+    finally:
+        copy.close()
+    lose_metadata(server)
+    refused = restore(server, folder, check=False)
+    assert refused.returncode == 1 and all(str(file) in refused.stderr.decode() for file in (own, foreign))
+    restore(server, own)
+    assert_all_read(server.start(), BUCKET, expected)
+
+
+def test_a_restore_passes_over_an_older_backup_from_a_clock_that_was_ahead(own_server):
+    server = own_server
+    expected = start_filled(server, 1)
+    (older,) = back_up(server)
+    expected |= put_all(server, BUCKET, [("later", MIB)])
+    back_up(server)
+    lose_metadata(server)
+    older.rename(older.with_name(re.sub(r"-\d{8}T", "-29990101T", older.name)))
+    assert b"`backup-to`" in restore(server).stdout
+    assert_all_read(server.start(), BUCKET, expected)
+
+
+def test_a_bucket_of_the_cluster_itself_gets_no_backup(own_server, tmp_path):
+    server, key = own_server, tmp_path / "key"
+    expected = start_filled(server, 1, f"itself/{BUCKET}")
+    key.write_text(f"{server.access_key}\n{server.secret_key}\n")
+    add = ["admin", "remote", "add", "itself", "--endpoint", server.endpoint, "--key-file", key]
+    run([cairn_binary(), *add, "--admin-endpoint", server.admin.url], root_environment())
+    assert "in this cluster itself" in failure_of_backup(server)
+    assert server.s3().list_objects_v2(Bucket=BUCKET)["KeyCount"] == len(expected)
 
 
 def test_the_partial_file_of_a_killed_server_is_removed(own_server):

@@ -45,6 +45,15 @@ pub async fn find_backups(folder: Option<&Path>, data: &[PathBuf]) -> Result<Vec
         bail!("no automatic backup of this cluster is in {place}: name a backup, or the folder of `backup-to`");
     };
     ensure!(found.iter().all(|file| file.cluster == *cluster), "backups of several clusters are in {place}: name one");
+    // The disks have only the server's own backups, but a copy of the cluster may share a folder with its original.
+    let newest = found.iter().filter(|file| !file.has_successor);
+    let newest: Vec<String> = newest.map(|file| file.path.display().to_string()).collect();
+    ensure!(
+        folder.is_none() || newest.len() <= 1,
+        "{place} has several series of backups, for example from a copy of this cluster, or from before a restore. \
+         Name the right file. The newest of each series are:\n{}",
+        newest.join("\n")
+    );
     Ok(found.into_iter().map(|file| file.path).collect())
 }
 

@@ -59,6 +59,9 @@ fn restore_newest(folder: Option<&Path>, key: &ClusterKey, matches: &ArgMatches,
         println!("restoring {}", path.display());
         outcome = open(path).and_then(|input| restore_from(input, key, matches, data));
         if outcome.is_ok() {
+            if folder.is_none() {
+                println!("if the server has the setting `backup-to`, first look there for a newer backup");
+            }
             return outcome;
         }
     }

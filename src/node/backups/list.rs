@@ -59,6 +59,13 @@ impl BackupList {
         self.backups.iter().rfind(|backup| backup.is_complete())
     }
 
+    /// Returns the name of the backup that `next` succeeds. A restored or copied cluster begins a series of its own.
+    pub(super) fn predecessor_of(&self, next: &ListedBackup) -> Option<&str> {
+        let is_beside = |backup: &&ListedBackup| backup.is_complete() && backup.destination == next.destination;
+        let last = self.backups.iter().rfind(is_beside)?;
+        last.has_origin_of(next).then_some(last.name.as_str())
+    }
+
     /// Returns whether it is time for `next`, which describes a backup that would begin now.
     pub(super) fn is_due(&self, next: &ListedBackup) -> bool {
         self.last().is_none_or(|last| {

@@ -127,6 +127,8 @@ impl Backups {
         pass: Option<&Pass>,
     ) -> Result<()> {
         let places = self.choose_places(&listed, &mut backup, own, room_bytes).await?;
+        let random = self.model.context().entropy.u64() as u32;
+        backup.name = file_name(listed.cluster.cluster, backup.taken, listed.list.predecessor_of(&backup), random);
         backup.begun = places.iter().map(|place| place.text.clone()).collect();
         listed.list.put(backup.clone());
         self.store.write(&mut listed).await?;
@@ -173,6 +175,11 @@ impl Backups {
         let text = backup.destination.clone();
         let mount_point = listed.list.mount_point_of(self.node, &text);
         let place = Place::open(&text, mount_point, own, self.model.remotes()).await.with_context(|| text.clone())?;
+        ensure!(
+            place.cluster().await != Some(listed.cluster.cluster),
+            "{text} is in this cluster itself, and could not be read without the metadata: name another place in \
+             `backup-to`"
+        );
         if let Some(folder) = place.folder() {
             backup.mount_point = folder.prepare(bytes).await.context(text)?;
         }
@@ -226,12 +233,10 @@ impl Backups {
         true
     }
 
-    /// Describes a backup that would begin now.
+    /// Describes a backup that would begin now. The backup gets its name when it is written.
     fn describe_next(&self, listed: &Listed, own: &OwnDisks) -> ListedBackup {
-        let taken = self.clock().wall();
         ListedBackup {
-            name: file_name(listed.cluster.cluster, taken, self.model.context().entropy.u64() as u32),
-            taken,
+            taken: self.clock().wall(),
             destination: self.to.to_string(),
             key_id: self.model.cluster_key().id(),
             format: listed.format,

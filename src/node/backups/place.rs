@@ -7,6 +7,7 @@ use cairn_directories::backups::partial_name;
 use cairn_remotes::{Call, Fault, ObjectName, RemoteBucket, Remotes};
 use cairn_runtime::boxed;
 use cairn_runtime::files::WriteMode;
+use cairn_types::ClusterId;
 use http::Method;
 
 use super::folder::{Folder, OwnDisks};
@@ -45,6 +46,13 @@ impl Place {
 
     pub(super) fn folder(&self) -> Option<&Folder> {
         if let Store::Folder(folder) = &self.store { Some(folder) } else { None }
+    }
+
+    /// Returns the cluster that stores the place, if the place is a bucket of a Cairn that answers.
+    #[boxed]
+    pub(super) async fn cluster(&self) -> Option<ClusterId> {
+        let Store::Bucket(bucket, _) = &self.store else { return None };
+        Some(bucket.identity().await.ok()??.cluster)
     }
 
     /// Returns whether the place has the complete backup.

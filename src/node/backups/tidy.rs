@@ -86,7 +86,9 @@ impl Tidying<'_> {
     async fn perform(&self, backup: &ListedBackup, text: &str, step: Step) -> Result<Found> {
         let place = Place::open(text, &backup.mount_point, self.disks, self.backups.model.remotes()).await?;
         let is_on_own_disk = place.folder().is_some_and(|folder| folder.disk().is_some());
-        let is_own = is_on_own_disk || backup.has_origin_of(self.own_backup);
+        // A cloned machine differs from its original only in the setting `backup-to`.
+        let has_own_destination = backup.destination == self.own_backup.destination;
+        let is_own = is_on_own_disk || (has_own_destination && backup.has_origin_of(self.own_backup));
         match step {
             Step::Settle => {
                 if is_own {
