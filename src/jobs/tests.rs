@@ -120,7 +120,8 @@ fn with_probe<F: Future<Output = ()>>(runs_on: RunsOn, test: impl FnOnce(Arc<Pro
 }
 
 fn at_format_1<F: Future<Output = ()>>(runs_on: RunsOn, test: impl FnOnce(Arc<Probe>) -> F) {
-    SimWorld::run(1, |_| async move {
+    SimWorld::run(1, |world| async move {
+        world.set_time_limit(Duration::from_secs(2 * 3_600));
         let cluster = TestCluster::start(0, StoreSizes { segment_bytes: MIB, room_bytes: MIB }).await;
         test(Arc::new(Probe { cluster, runs_on, state: Mutex::default() })).await;
     });
