@@ -5,7 +5,8 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.bucket_logs import HOURLY, JOURNAL, allow_logs, flush, set_logging
-from harness.processes import run
+from harness.processes import http_answer, run
+from harness.survival import destroy, wait_until_in_step
 from harness.waiting import wait_until
 from harness.webhook import Webhook, notify, queue
 
@@ -34,6 +35,15 @@ def test_the_certificate_of_any_process_fails_the_check_until_it_is_renewed(own_
 
     cluster.authority.command("renew", *names)
     wait_until(lambda: not texts(cluster, "certificate_expires"), "the problems are over")
+
+
+def test_a_process_that_cannot_see_all_problems_does_not_pass_the_check(own_cluster):
+    own_cluster.storage_count = 2
+    cluster = own_cluster.start()
+    for role in ("metadata", "storage", "replicator"):
+        admin = cluster.admin_of(cluster.process(f"{role}-1"))
+        wait_until(lambda a=admin: a.command("status", "--check=cluster", check=False).returncode == 0, "all is well")
+        assert "only a gateway knows" in admin.refusal("status", "--check")
 
 
 def test_the_certificate_of_a_port_fails_the_check(own_server, tmp_path):
@@ -102,3 +112,32 @@ def test_the_output_begins_with_the_verdict_and_gives_advice_that_fits_a_server(
     short = output(server)
     assert re.match(r"\d+ problems need attention\n", short) and "network" not in short, short
     assert not passes(server, "--check=cluster")
+
+
+def test_objects_that_cannot_be_read_are_named_as_such(own_server):
+    s3 = own_server.start().s3()
+    s3.create_bucket(Bucket="photos")
+    s3.put_object(Bucket="photos", Key="cat", Body=bytes(1 << 20))
+    own_server.stop()
+    destroy(own_server.disks()[3:])
+    own_server.start()
+    [text] = wait_until(lambda: texts(own_server, "below_full_redundancy"), "the healer has counted")
+    assert "1 of them cannot be read" in text and own_server.admin.status()["unreadable_blobs"] == 1
+
+
+def test_a_lost_learner_does_not_raise_the_alert_for_a_shard_without_leader(own_server):
+    own_server.disk_count = 2
+    wait_until_in_step(own_server.start())
+    own_server.stop()
+    destroy(own_server.disks()[1:])
+    own_server.start().s3().create_bucket(Bucket="served")
+    metrics = http_answer(f"{own_server.admin.url}/metrics")[1]
+    assert set(re.findall(r"^cairn_shard_has_leader\S* (\d)", metrics, re.M)) == {"1"}
+
+
+def test_a_server_that_still_takes_uploads_has_usable_space(own_server):
+    own_server.start().s3().create_bucket(Bucket="photos")
+    own_server.stop()
+    destroy(own_server.disks()[4:])
+    own_server.start().s3().put_object(Bucket="photos", Key="cat", Body=bytes(1 << 20))
+    assert own_server.admin.status()["space"]["free_bytes"] > 0

@@ -84,9 +84,9 @@ def empty(store, bucket):
     store.s3().delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key} for key in names_in(store.s3(), bucket)]})
 
 
-def deny_writes(store, bucket):
-    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
-    store.s3().put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
+def deny(store, bucket, action):
+    rule = {"Effect": "Deny", "Principal": "*", "Action": action, "Resource": f"arn:aws:s3:::{bucket}/*"}
+    store.s3().put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [rule]}))
 
 
 def test_objects_that_the_job_misses_on_a_tier_fail_the_check_until_they_are_back_or_deleted(server, other):
@@ -170,7 +170,7 @@ def test_a_loss_on_a_tier_fails_the_check_before_the_upgrade_is_finished(server,
 def test_write_back_needs_the_right_to_write_and_its_trial_leaves_nothing(server, other):
     migrate, there = Migrate(server.start()), other.s3()
     there.put_bucket_versioning(Bucket="far", VersioningConfiguration={"Status": "Enabled"})
-    deny_writes(other, "far")
+    deny(other, "far", "s3:PutObject")
     refusal = migrate.refusal("start", f"{migrate.remote(other)}/far", "--write-back")
     assert "needs the right to write" in refusal and "AccessDenied" in refusal
     assert server.s3().list_buckets()["Buckets"] == []
@@ -190,7 +190,7 @@ def test_a_failing_write_back_is_named_by_both_status_commands_and_fails_finish(
     line = migration.failing("finish")
     assert (line["state"], line["write_back_status"]["lag_versions"]) == ("finished", 1)
 
-    deny_writes(other, "far")
+    deny(other, "far", "s3:PutObject")
     route.text("resume")
     migration.wait_for(problem=lambda text: text and "the write-back fails" in text)
     wait_for_problem(server, "replicas_differ", "the write-back of far", "cairn admin replication failures")
@@ -220,6 +220,20 @@ def test_a_held_migration_is_a_problem_and_a_source_that_is_down_is_named(server
     migration.command("resume")
     wait_until(lambda: texts(server, "migration_failing", "notices"), "the status names the failing migration")
     other.start()
+    wait_until_mended(server, "migration_failing")
+
+
+def test_a_migration_whose_source_refuses_every_object_is_named(server, other):
+    migration = Migrate(server.start()).start(other, "far")
+    migration.wait()
+    deny(other, "far", "s3:GetObject*")
+    fill_bucket(other.s3(), "far", {"a": b"1", "b": b"2"})
+    migration.command("resume")
+    migration.wait_for(set_aside=2)
+    [text] = wait_until(lambda: texts(server, "migration_failing", "notices"), "the status names the migration")
+    assert "could not copy 2 keys" in text
+    other.s3().delete_bucket_policy(Bucket="far")
+    migration.wait()
     wait_until_mended(server, "migration_failing")
 
 

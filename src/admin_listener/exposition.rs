@@ -95,8 +95,9 @@ fn add_disk(disk: &DiskLine, out: &mut Samples) {
 fn add_shard(shard: &ShardLine, out: &mut Samples) {
     // `shard.leader` alone is not enough. When a shard has lost its majority, its remaining members still report the
     // last leader, because no election takes place.
-    let working = || shard.members.iter().filter(|member| member.failure.is_none());
-    let has_majority = 2 * working().count() > shard.members.len();
+    let voters = || shard.members.iter().filter(|member| !member.is_learner);
+    let working = || voters().filter(|member| member.failure.is_none());
+    let has_majority = 2 * working().count() > voters().count();
     let has_leader = has_majority && working().any(|member| Some(member.node) == shard.leader);
     out.add("cairn_shard_has_leader", &[("shard", &shard.shard)], has_leader.into());
     for member in &shard.members {

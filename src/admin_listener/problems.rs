@@ -208,7 +208,12 @@ fn of_redundancy(page: &StatusPage) -> Option<Problem> {
         (_, Some(versions @ 1..)) => format!("{versions} object versions or parts"),
         _ => return None,
     };
-    let text = format!("{endangered} are below full redundancy: `cairn admin heal status` says what they need");
+    let unreadable = match page.unreadable_blobs {
+        Some(blobs @ 1..) => format!(", and {blobs} of them cannot be read"),
+        _ => String::new(),
+    };
+    let text =
+        format!("{endangered} are below full redundancy{unreadable}: `cairn admin heal status` says what they need");
     Some(problem(ProblemKind::BelowFullRedundancy, text))
 }
 

@@ -69,6 +69,9 @@ pub struct StatusPage {
     /// Number of blobs below full redundancy, including those with a fragment on a missing disk. The number comes from
     /// the healer's summary.
     pub degraded_blobs: Option<u64>,
+    /// Those of `degraded_blobs` that have too few fragments to be read now.
+    #[serde(default)]
+    pub unreadable_blobs: Option<u64>,
     /// Reasons why places cannot leave their disks, with advice for the operator.
     #[serde(default)]
     pub obstacles: Vec<String>,

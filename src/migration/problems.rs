@@ -11,7 +11,7 @@ use cairn_metadata::MetadataError;
 use cairn_model::Model;
 use cairn_model::buckets::QualifiedName;
 use cairn_runtime::boxed;
-use cairn_types::BucketId;
+use cairn_types::{BucketId, UnixMillis};
 use futures::future::try_join_all;
 
 use crate::buckets::{find, load};
@@ -44,7 +44,18 @@ async fn of_bucket(model: &Model, bucket: BucketId, age: Duration) -> Result<Opt
         found => Attached::of(model, found?),
     };
     let Some(attached) = found else { return Ok(None) };
-    Ok(judge(&attached.ledger().read().await?, &attached.name(), age))
+    let progress = attached.ledger().read().await?;
+    let name = attached.name();
+    Ok(judge(&progress, &name, age).or_else(|| of_set_aside(&progress, &name, model.context().clock.wall())))
+}
+
+/// Reports the keys that the last complete pass could not copy. They have no date, and may have failed since the
+/// migration began.
+fn of_set_aside(progress: &Progress, bucket: &str, now: UnixMillis) -> Option<Problem> {
+    let keys = progress.control.findings.set_aside;
+    let text =
+        format!("the migration into {bucket} could not copy {keys} keys: `cairn migrate status {bucket}` says why");
+    (keys > 0).then(|| Problem::lasting(ProblemKind::MigrationFailing, now.since(progress.control.started), text))
 }
 
 /// `age` is the time for which the job has had failed buckets.
@@ -62,7 +73,18 @@ fn judge(progress: &Progress, bucket: &str, age: Duration) -> Option<Problem> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, ProblemKind, Progress, judge};
+    use super::{Duration, ProblemKind, Progress, UnixMillis, judge, of_set_aside};
+
+    #[test]
+    fn keys_that_were_set_aside_are_a_problem_after_the_first_hour() {
+        let is_notice = |progress: &Progress, minutes: u64| {
+            of_set_aside(progress, "photos", UnixMillis(minutes * 60_000)).map(|found| found.is_notice())
+        };
+        let mut progress = Progress::default();
+        assert_eq!(is_notice(&progress, 60), None);
+        progress.control.findings.set_aside = 3;
+        assert_eq!([is_notice(&progress, 59), is_notice(&progress, 60)], [Some(true), Some(false)]);
+    }
 
     #[test]
     fn a_failure_waits_for_its_alert_and_a_stop_or_a_hold_does_not() {

@@ -12,6 +12,7 @@ mod symptoms;
 mod verdict;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ use cairn_admin_listener::{
 };
 use cairn_catalog::query::{GetCluster, GetMembers, GetOpenSessions, ListDegraded, ListGarbage, Members, OpenSessions};
 use cairn_catalog::rows;
-use cairn_jobs::{Overview, Problem, ProblemKind};
+use cairn_jobs::{Overview, Problem, ProblemKind, Scope};
 use cairn_metadata::{Health, MetadataClient, MetadataError, NodeStatus, Redundancy, Route, ServiceError};
 use cairn_placement::PlacementTable;
 use cairn_rpc::{HttpTransport, Peer, Transport};
@@ -65,6 +66,8 @@ pub(crate) struct ClusterStatus {
     own: OwnProblems,
     /// Whether this is a `cairn server` that keeps the cluster key in its data directories.
     pub(super) keeps_key_on_disks: bool,
+    /// The setting `cluster-key-file` of a `cairn server`, as an absolute path.
+    pub(super) key_file: Option<PathBuf>,
 }
 
 impl ClusterStatus {
@@ -85,6 +88,7 @@ impl ClusterStatus {
             data_shards: process.platform.sizes().data_shards,
             jobs: OnceLock::new(),
             keeps_key_on_disks: false,
+            key_file: None,
             backups: OnceLock::new(),
         }
     }
@@ -102,7 +106,7 @@ impl ClusterStatus {
     async fn jobs(&self, detail: Detail, deadline: Instant) -> (Vec<JobLine>, Vec<Problem>) {
         let Some(overview) = self.jobs.get() else {
             let text = "only a gateway knows the problems of jobs, rules and other processes: ask one for its status";
-            return (Vec::new(), vec![Problem::notice(ProblemKind::Unknown, text)]);
+            return (Vec::new(), vec![Problem { kind: ProblemKind::Unknown, scope: Scope::Other, text: text.into() }]);
         };
         let list = async { if detail == Detail::Brief { overview.list_recent().await } else { overview.list().await } };
         let jobs = self.context.clock.until(deadline, list).await.ok().and_then(Result::ok);
@@ -239,6 +243,13 @@ fn endangered_blobs(health: &Health) -> Option<u64> {
     }
 }
 
+fn unreadable_blobs(health: &Health) -> Option<u64> {
+    match &health.redundancy {
+        Redundancy::Known(blobs) => Some(blobs.unreadable),
+        Redundancy::Unknown(_) => None,
+    }
+}
+
 /// Returns the status of each metadata node that answers.
 pub(super) async fn ask_metadata(client: &MetadataClient, deadline: Instant) -> BTreeMap<NodeId, NodeStatus> {
     own_answers(client.status(deadline).await)
@@ -289,6 +300,7 @@ impl StatusSource for ClusterStatus {
         let table = map.clone().map(|map| PlacementTable::new(Arc::new(map)));
         let classes_without_uploads =
             table.iter().flat_map(|table| classes_without_uploads(table, &responses)).collect();
+        let space = table.as_ref().map(|table| space::usable(table, &nodes, &disks));
         let answers = Answers { members: &members, responses: &responses, nodes: &nodes, summary: summary.as_ref() };
         let may_fail = match (table, stored, &cluster, &format) {
             (Some(table), Some((counts, shards)), Some(cluster), Ok(root)) if is_map_trusted => {
@@ -304,7 +316,7 @@ impl StatusSource for ClusterStatus {
             format.iter().filter_map(|root| members::of_upgrade(&members, root.format, self.context.clock.wall())),
         );
         StatusPage {
-            space: map.as_ref().map(|map| space::usable(map, &nodes, &disks)),
+            space,
             disks_may_fail: may_fail.as_ref().map(|numbers| numbers.disks.without_loss.count),
             may_fail,
             classes_without_uploads,
@@ -323,6 +335,7 @@ impl StatusSource for ClusterStatus {
             shards: lines::shards(&responses),
             degraded_versions,
             degraded_blobs,
+            unreadable_blobs: degraded_blobs.and(summary.as_ref()).and_then(unreadable_blobs),
             obstacles: summary.as_ref().map(obstacles).unwrap_or_default(),
             garbage_rows: garbage,
             backup,

@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 
 use cairn_admin_listener::{DiskLine, NodeLine, UsableSpace};
-use cairn_placement::ClusterMap;
+use cairn_placement::PlacementTable;
 use cairn_types::{DiskId, Geometry};
 
-pub(super) fn usable(map: &ClusterMap, nodes: &[NodeLine], disks: &[DiskLine]) -> UsableSpace {
+pub(super) fn usable(table: &PlacementTable, nodes: &[NodeLine], disks: &[DiskLine]) -> UsableSpace {
+    let map = table.map();
     let pool = map.default_pool();
     let is_in_pool = |line: &&DiskLine| line.state == "active" && map.label_of(DiskId(line.disk)) == pool.label;
     let own: Vec<&DiskLine> = disks.iter().filter(is_in_pool).collect();
-    let geometry = pool.target.geometry;
+    // While disks are missing, uploads take a narrower geometry.
+    let chosen = table.choose(pool.class, &|disk| own.iter().any(|line| line.disk == disk.0), &|_| 0, 0, &[]);
+    let geometry = chosen.map_or(pool.target.geometry, |choice| choice.group.geometry);
     UsableSpace {
         free_bytes: object_bytes(geometry, shares(nodes, &own, |line| line.free_bytes)),
         total_bytes: object_bytes(geometry, shares(nodes, &own, |line| line.capacity_bytes)),
