@@ -262,3 +262,16 @@ groups:
         annotations:
           summary: "A task of {{ $labels.instance }} has ended because of a bug."
           runbook_url: docs/operate/runbooks.md#cairntaskpanicked
+
+      # The kinds of problems that have no alert of their own.
+      - alert: CairnNeedsAttention
+        expr: >-
+          max by (job, kind) (
+            cairn_problems{kind=~"cluster_key|weak_tolerance|uploads_refused|moves_blocked|disk_slow"}
+            or cairn_problems{kind=~"replicas_differ|migration_held|migration_failing"}
+          ) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "`cairn admin status` lists a problem of the kind {{ $labels.kind }}."
+          runbook_url: docs/operate/runbooks.md#cairnneedsattention

@@ -446,3 +446,23 @@ tests:
             exp_annotations:
               summary: A journal lacks changes. The log of a names the bucket.
               runbook_url: docs/operate/runbooks.md#cairnjournalincomplete
+
+  - interval: 1m
+    input_series:
+      - {series: 'cairn_problems{job="cairn-good",kind="replicas_differ"}', values: '0x12'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="cluster_key"}', values: '1x12'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="replicas_differ"}', values: '1x12'}
+      - {series: 'cairn_problems{job="cairn-bad",kind="disk_missing"}', values: '1x12'}
+    alert_rule_test:
+      - {alertname: CairnNeedsAttention, eval_time: 9m, exp_alerts: []}
+      - alertname: CairnNeedsAttention
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: cairn-bad, severity: warning, kind: cluster_key}
+            exp_annotations:
+              summary: "`cairn admin status` lists a problem of the kind cluster_key."
+              runbook_url: docs/operate/runbooks.md#cairnneedsattention
+          - exp_labels: {job: cairn-bad, severity: warning, kind: replicas_differ}
+            exp_annotations:
+              summary: "`cairn admin status` lists a problem of the kind replicas_differ."
+              runbook_url: docs/operate/runbooks.md#cairnneedsattention

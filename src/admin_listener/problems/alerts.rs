@@ -1,5 +1,5 @@
 //! Compares the alerts for Prometheus with the kinds of problems. A small deployment has no Prometheus, so the status
-//! must show the cause of every alert.
+//! must show the cause of every alert. A large one has no cron job, so every problem must raise an alert.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,6 +13,7 @@ const KINDS_OF_ALERTS: &[(&str, Kind)] = &[
     ("CairnProcessDown", Kind::NodeDown),
     ("CairnNoGateway", Kind::NodeDown),
     ("CairnNodeDown", Kind::NodeDown),
+    ("CairnNodeDown", Kind::DiskDown),
     ("CairnStatusUnknown", Kind::Unknown),
     ("CairnShardWithoutLeader", Kind::ShardWithoutLeader),
     ("CairnMetadataMemberFailed", Kind::MetadataMember),
@@ -21,6 +22,7 @@ const KINDS_OF_ALERTS: &[(&str, Kind)] = &[
     ("CairnDiskMissing", Kind::DiskMissing),
     ("CairnDiskFenced", Kind::DiskFenced),
     ("CairnDiskNearlyFull", Kind::DiskNearlyFull),
+    ("CairnDiskNearlyFull", Kind::DiskFull),
     ("CairnDiskDamage", Kind::DiskDamage),
     ("CairnRequestsFail", Kind::RequestsFail),
     ("CairnLimitReached", Kind::LimitReached),
@@ -39,7 +41,11 @@ const KINDS_OF_ALERTS: &[(&str, Kind)] = &[
     ("CairnClockDrifts", Kind::ClockDrifts),
     ("CairnAccessLogLosesLines", Kind::AccessLogLosesLines),
     ("CairnTaskPanicked", Kind::TaskPanicked),
+    (CATCH_ALL, Kind::ReplicasDiffer),
 ];
+
+/// The alert that lists the kinds which have no alert of their own.
+const CATCH_ALL: &str = "CairnNeedsAttention";
 
 /// Returns the name and the text of each rule.
 fn rules() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -62,6 +68,15 @@ fn time_to_fire(rule: &str) -> Duration {
 fn every_alert_has_a_kind_of_problem() {
     let alerts: BTreeSet<&str> = rules().map(|(name, _)| name).collect();
     assert_eq!(alerts, KINDS_OF_ALERTS.iter().map(|(name, _)| *name).collect());
+}
+
+#[test]
+fn every_kind_of_problem_has_an_alert() {
+    let (_, rule) = rules().find(|(name, _)| *name == CATCH_ALL).expect("the alert exists");
+    let listed: BTreeSet<&str> = rule.split(['"', '|']).collect();
+    for kind in Kind::ALL {
+        assert!(listed.contains(kind.label()) || KINDS_OF_ALERTS.iter().any(|(_, other)| other == kind), "{kind:?}");
+    }
 }
 
 #[test]
