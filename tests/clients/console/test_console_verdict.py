@@ -52,6 +52,14 @@ def test_capacity_counts_a_device_once_and_never_an_unknown_disk(staged):
         expect(staged.show(disks=disks).card("Capacity").locator(".key-figure")).to_have_text(expected)
 
 
+def test_a_shard_with_a_learner_has_all_its_members_while_the_learner_is_in_step(staged):
+    voter, second, _ = staged.status["shards"][0]["members"]
+    for is_in_step, whole in [(True, 1), (False, 0)]:
+        members = [voter, second | {"is_learner": True, "is_in_step": is_in_step}]
+        console = staged.show(shards=[{"shard": 0, "leader": voter["node"], "members": members}])
+        console.sees(f"1 of 1 have a leader, and {whole} have all their members")
+
+
 def test_every_kind_of_problem_has_a_runbook_that_the_manual_has_too():
     kinds = re.findall(r'^    \w+ "(\w+)" \w+ [\d_]+,$', (CHECKOUT / "src/jobs/problem.rs").read_text(), re.M)
     source = (WEB / "pages/cluster/runbooks.js").read_text()

@@ -10,7 +10,7 @@ import { sleep } from "../../lib/tasks.js";
  * @typedef {{disk: number, node: number, state: string, directory: string, device: string, capacity_bytes: number,
  *   free_bytes: number, used_bytes: number, missing_bytes: number, is_slow: boolean}} DiskLine
  * @typedef {{node: number, lag_entries: number | null, failure: string | null, is_catching_up: boolean,
- *   is_learner: boolean}} Member
+ *   is_learner: boolean, is_in_step: boolean}} Member
  * @typedef {{shard: number, leader: number | null, members: Member[]}} Shard
  * @typedef {{name: string, state: string, overdue: boolean, progress: Record<string, number>,
  *   last_success: string | null, failing: boolean, last_error: string | null, failed_buckets: Record<string, string>,

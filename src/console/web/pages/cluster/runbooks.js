@@ -191,7 +191,7 @@ export const RUNBOOKS = {
   cluster_key: {
     title: "A process has the cluster key only in its memory",
     short: "Cluster key",
-    manual: "cluster-key.md#a-key-file-is-gone",
+    manual: "cluster-key.md#A key file is gone",
     steps: ["Do not stop the process.", "Put its key file back, or rotate the key with `--new-key-file`."],
   },
   tier_unavailable: {

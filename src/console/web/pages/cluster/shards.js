@@ -16,7 +16,8 @@ export function shardsCard({ shards, nodes }) {
   const describe = (/** @type {Member} */ member) =>
     troubleOf(member) ? `${nameOf(member.node)} (${troubleOf(member)})` : nameOf(member.node);
   const led = shards.filter(({ leader }) => leader !== null);
-  const whole = led.filter(({ members }) => !members.some(troubleOf));
+  // The learner of a sole voter never gets a vote.
+  const whole = led.filter(({ members }) => members.every((member) => member.is_in_step || !troubleOf(member)));
   const text = `${led.length} of ${shards.length} have a leader, and ${whole.length} have all their members.`;
   const list = table("Shards", shards, [
     { title: "Shard", kind: "short", cell: ({ shard }) => (shard === 0 ? "Shard 0 (root)" : `Shard ${shard}`) },
