@@ -11,6 +11,7 @@ from contextlib import contextmanager
 
 import pytest
 from botocore.config import Config
+
 from harness.accounts import AdminCli, Keys
 from harness.deployment import configure
 from harness.errors import refused
@@ -363,6 +364,7 @@ def test_an_unfinished_upgrade_refuses_a_rotation_and_a_replacement_finishes_it(
     files[0].unlink()
     assert REPLACE in refusal_at_start(server)
     done = offline(server, "cluster-key", "replace", "--yes", "--json")
+    assert b"has the setting cluster-key-file" in done.stderr
     assert b"this command finishes it" in done.stderr and format_of(server.disks()[0]) == 3
     sign_in_with(server, json.loads(done.stdout))
     assert read(server.start().s3(), "old/plain") == bodies["old/plain"]
@@ -413,6 +415,22 @@ def test_a_running_server_reports_its_lost_key_file_and_loses_nothing(own_server
     assert objects_in(server.start().s3(), BUCKET) == bodies
 
 
+def test_a_configured_key_file_in_a_data_directory_counts_as_one_copy(own_server):
+    own_server.disk_count = 3
+    own_server.extra = ["--cluster-key-file", own_server.disks()[0] / "key"]
+    server = start(own_server)
+
+    def weakest():
+        may_fail = server.admin.status()["may_fail"]
+        return may_fail and may_fail["disks"]["without_loss"]["part"]
+
+    wait_until(lambda: weakest() == "cluster_key", "the status counts the key")
+    assert server.admin.status()["disks_may_fail"] == 0
+    for disk in server.disks()[1:]:
+        shutil.copy(server.disks()[0] / "key", disk / "cluster-key")
+    wait_until(lambda: server.admin.status()["disks_may_fail"] == 2, "the remedy works")
+
+
 def test_a_rotation_after_a_restore_stores_the_key_that_the_backup_did_not_know(own_server, tmp_path):
     key_file, backup = tmp_path / "key", tmp_path / "backup"
     own_server.extra = ["--cluster-key-file", key_file]
@@ -425,7 +443,8 @@ def test_a_rotation_after_a_restore_stores_the_key_that_the_backup_did_not_know(
     assert server.stop() == 0
     offline(server, "metadata", "restore", backup, "--replace", "--cluster-key-file", key_file)
     assert "restored metadata uses" in key_trouble(server.start(), "notices")
-    wait_until(lambda: id_in(key_file) == first, "the key file has the present key")
+    # The restore may be a rehearsal beside the original, which reads the same file.
+    assert states(server) == [(first, "present")] and id_in(key_file) == second
     server.admin.command("cluster-key", "rotate")
     assert server.stop() == 0
     key_file.with_suffix(".kept").unlink()

@@ -300,6 +300,7 @@ impl Edge {
         let local = self.local.as_ref().map(|disks| (self.node, disks.storage() as _));
         let mut status = ClusterStatus::new(process, self.client.clone(), local);
         status.keeps_key_on_disks = self.local.as_ref().is_some_and(|disks| disks.options.cluster_key.is_some());
+        status.key_file = self.local.as_ref().and_then(|_| self.key_place.configured_file());
         Arc::new(status)
     }
 

@@ -144,6 +144,10 @@ fn describe(replacement: &Replacement, losses: &Losses, place: &str) -> String {
     for directory in &replacement.missing_disks {
         text += &format!("{} has no disk now. If that disk exists, look there for the key\n", directory.display());
     }
+    if replacement.uses_disks() {
+        text += "if the server has the setting cluster-key-file or cluster-key, stop here: this command has not looked \
+                 there. Repeat it with --cluster-key-file or CAIRN_CLUSTER_KEY\n";
+    }
     if replacement.finishes_upgrade {
         text +=
             "a new key needs a finished upgrade, so this command finishes it: older releases cannot start any more\n";

@@ -148,12 +148,6 @@ impl KeyKeeper {
             }
             let is_on_disks = self.copy(turn, &history).await;
             let holder = self.holder(&history, &stored, is_on_disks);
-            // Several processes may share a key file, and must not write it at once. A server is alone.
-            let has_key_aside = self.files.lock().has_key_aside;
-            if self.is_only_process && has_key_aside {
-                let moved = self.place.promote(&self.key, &self.key.held().present).await;
-                moved.unwrap_or_else(|error| tracing::debug!("the present key stays in the file .kept: {error:#}"));
-            }
             let own = history.keys.holders.iter().find(|old| old.session == holder.session);
             if own == (history.is_rotating() || holder.lacks_key).then_some(&holder)
                 || !self.can_report(&history).await?

@@ -29,6 +29,12 @@ pub(crate) enum KeyPlace {
 }
 
 impl KeyPlace {
+    /// Returns the setting `cluster-key-file` as an absolute path.
+    pub(crate) fn configured_file(&self) -> Option<PathBuf> {
+        let Self::Configured(ClusterKeySource::File(path)) = self else { return None };
+        std::path::absolute(path).ok()
+    }
+
     /// Returns the key files.
     pub(super) fn files(&self) -> Vec<PathBuf> {
         match self {
@@ -67,7 +73,8 @@ impl KeyPlace {
         }
     }
 
-    /// Moves `wanted` into the configured key file, if that key is in the file `.kept` beside it.
+    /// Moves `wanted` into the configured key file, if that key is in the file `.kept` beside it. Only an operator's
+    /// command may cause this, because other processes, or a copy of the cluster, may share the file.
     pub(super) async fn promote(&self, key: &ClusterKey, wanted: &SingleKey) -> Result<()> {
         let Self::Configured(ClusterKeySource::File(path)) = self else { return Ok(()) };
         let stored = self.read().await;

@@ -99,6 +99,11 @@ impl Replacement {
         })
     }
 
+    /// Returns whether the key was sought only on the disks, where the new key will be too.
+    pub fn uses_disks(&self) -> bool {
+        self.source.is_none()
+    }
+
     pub fn lost_id(&self) -> String {
         hex(&self.cluster.cluster_key_id)
     }

@@ -92,12 +92,17 @@ impl ClusterStatus {
     /// Reads the copies of the cluster key, if this process keeps them on its disks. Leaves out the disks that are
     /// known to hang, so that the reads cannot pile up.
     pub(super) async fn key_copies(&self, cluster: &ClusterRow, members: &Members, responses: &Responses) -> KeyCopies {
-        if !self.keeps_key_on_disks {
+        let has_key_file =
+            |disk: &MemberDisk| self.key_file.as_ref().is_some_and(|file| file.starts_with(&disk.row.directory));
+        if !self.keeps_key_on_disks && !members.disks.iter().any(has_key_file) {
             return KeyCopies::Elsewhere;
         }
         let quick = responses.working_disks().filter(|disk| !disk.is_stalled);
         let disks = quick.filter_map(|status| members.disks.iter().find(|disk| disk.disk == status.disk));
         let read = async |disk: &MemberDisk| {
+            if has_key_file(disk) {
+                return Some(disk.disk);
+            }
             let id = cluster.cluster_key_id.clone();
             let holds = in_directory(Path::new(&disk.row.directory), move |path| Ok(holds_cluster_key(path, &id)));
             matches!(self.context.clock.within(KEY_WAIT_MAX, holds).await, Ok(Ok(true))).then_some(disk.disk)
