@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_catalog::command::{JobOrder, OrderJob};
+use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::{GetJobOrders, GetOpenSessions, ListJobReports};
 use cairn_catalog::rows::JobReportRow;
 use cairn_metadata::{MetadataClient, Route, SessionOwner, WriterSession};
 use cairn_runtime::{Instant, boxed};
+use cairn_types::ShardId;
 
 use super::limits::{ANSWER_WAIT_MAX, PROGRESS_WAIT_MAX, REPORT_PAUSE, RETRY_PAUSE, UPGRADE_DELAY_MAX};
 use super::{Backups, JOB, Occasion, WRITTEN};
@@ -53,6 +55,9 @@ pub async fn order_backup(client: &MetadataClient) -> Result<UpgradeBackup> {
     let deadline = || clock.now() + ANSWER_WAIT_MAX;
     if client.has_unfinished_restore(deadline()).await? {
         return Ok(UpgradeBackup::Skipped("a restore is unfinished"));
+    }
+    if client.format(ShardId::ROOT, deadline()).await?.format < LIFECYCLE_FORMAT {
+        return Ok(UpgradeBackup::Skipped("a cluster of format 1 cannot order a job"));
     }
     let mut request = None;
     let mut seen = JobReportRow::default();
