@@ -210,6 +210,16 @@ def kept_vault(store):
         yield
 
 
+def rotate_and_back_up(store):
+    """Stores an earlier cluster key, on which all secrets so far depend, and objects under the new key. A single server
+    also stores a backup, and its row."""
+    store.admin.command("cluster-key", "rotate")
+    for name in ("managed", "kms"):
+        store.s3().put_object(Bucket="encrypted", Key=f"{name}/rotated", Body=SMALL, **ENCRYPTIONS[name])
+    if store.kind == "server":
+        store.admin.command("job", "run", "backup", "--wait")
+
+
 def set_rule(s3, source, destination):
     rule = {"Status": "Enabled", "Prefix": "", "Destination": {"Bucket": f"arn:aws:s3:::{destination}"}}
     configuration = {"Role": "arn:aws:iam::123456789012:role/unused", "Rules": [rule]}
@@ -300,6 +310,7 @@ def keep(store, tier, vault):
     keep_event_and_website(store)
     keep_migrations(store)
     guard_with_vault(store, vault)
+    rotate_and_back_up(store)
     # A graceful stop writes all metadata rows to their database. The store is killed after one more PUT, so the
     # metadata of that last object is only in the Raft logs. The archive thus has metadata in both forms.
     store.stop()
