@@ -27,6 +27,7 @@ pytestmark = [
 
 BUCKET = "survivors"
 SIZES = (1024, 1024 * 1024)
+DIVERGED = "may hold acknowledged changes that this server lacks"
 
 
 def fill(store, prefix="before"):
@@ -139,9 +140,12 @@ def test_a_learner_that_was_away_does_not_silently_replace_a_damaged_voter(own_s
     damage_log(first, "before/1024")
     command = launch_and_read_command(own_server)
     assert own_server.stop() == 0
-    with pytest.raises(AssertionError, match=r"the voter, member 1 in \S+: loses 0 log entries"):
+    with pytest.raises(
+        AssertionError, match=r"the voter, member 1 in \S+: loses 0 log entries that the learner has, and may"
+    ):
         run_as_printed(command)
-    assert "continues alone" in run_as_printed(f"cairn admin metadata recover --data {first}")
+    said = run_as_printed(f"cairn admin metadata recover --data {first}")
+    assert "continues alone" in said and "changes behind the damage may be lost" in said
     assert_all_read(own_server.start(), BUCKET, expected)
 
 
@@ -176,13 +180,46 @@ def test_the_disk_of_the_old_voter_returns_after_a_recovery_and_gets_the_new_lea
     assert own_server.stop() == 0
     mount(aside, first)
     assert_all_read(own_server.start(), BUCKET, expected)
-    assert (first / "metadata-of-member-1").exists()
-
     wait_until_in_step(own_server)
+    assert (first / "metadata-of-member-1").exists() and DIVERGED not in problems(own_server)
+
     expected |= kill_under_load(own_server)
     destroy([second])
     assert continue_after_loss(own_server)
     assert_all_read(own_server, BUCKET, expected)
+
+
+def test_the_status_names_the_changes_of_an_old_voter_that_ran_alone_and_they_can_be_fetched(own_server, tmp_path):
+    start_pair(own_server)
+    assert own_server.stop() == 0
+    first, second = own_server.disks()
+    aside = unmount(first)
+    assert continue_after_loss(own_server)
+    assert own_server.stop() == 0
+    mount(aside, first)
+    aside = unmount(second)
+    stranded = put_all(own_server.start(), BUCKET, [("only on the old voter", 1024)])
+    assert own_server.stop() == 0
+    mount(aside, second)
+    for _ in range(2):
+        wait_until_in_step(own_server.start())
+        assert DIVERGED in own_server.admin.refusal("status", "--check")
+        assert own_server.stop() == 0
+
+    rescue = Server(tmp_path)
+    rescue.disk_count = 2
+    copy, empty = rescue.disks()
+    run(["cp", "-a", "--sparse=always", str(first), str(copy)])
+    empty.mkdir()
+    for folder in ("metadata", "rows"):
+        mount(copy / f"{folder}-of-member-{(copy / 'diverged').read_text().strip()}", copy / folder)
+    try:
+        assert_all_read(rescue.start(), BUCKET, stranded)
+    finally:
+        rescue.close()
+    assert DIVERGED in problems(own_server.start())
+    (first / "diverged").unlink()
+    wait_until(lambda: DIVERGED not in problems(own_server), "the problem ends with its note")
 
 
 def test_a_running_server_names_the_command_when_the_disk_of_its_voter_is_pulled(own_server):

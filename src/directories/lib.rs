@@ -6,6 +6,7 @@
 //! metadata/    log and identity of the metadata member that lives here, if any
 //! rows/        state of that member
 //! auto_backups/  in `cairn server`: automatic backups of the metadata (see `backups.rs`)
+//! diverged     in `cairn server`: the id of a member that was set aside here, and may have changes that others lack
 //! restoring/   the member that `cairn admin metadata restore` is building
 //! converting/  the member that a conversion from format 0 is building
 //! metadata-format-0/, rows-format-0/  the member that was here before that conversion; nothing reads it
@@ -56,6 +57,7 @@ pub const AUTO_BACKUPS: &str = "auto_backups";
 
 /// Name of the cluster key's file in the data directories of `cairn server`.
 pub const CLUSTER_KEY_FILE: &str = "cluster-key";
+pub const DIVERGED: &str = "diverged";
 pub(crate) const FORMAT_FILE: &str = "format";
 const PEERS: &str = "peers";
 const REVOKED: &str = "revoked";
@@ -230,6 +232,11 @@ pub fn keep_peers(directory: &Path, peers: &BTreeSet<Address>) -> Result<()> {
 /// in this directory. The old member never runs again.
 pub fn set_metadata_aside(directory: &Path, member: NodeId) -> Result<()> {
     rename_metadata(directory, &format!("of-member-{}", member.0))
+}
+
+/// Durably notes that `member`, which is about to be set aside, may have changes that the cluster lacks.
+pub fn note_divergence(directory: &Path, member: NodeId) -> Result<()> {
+    credentials::write_private(&directory.join(DIVERGED), &format!("{}\n", member.0))
 }
 
 /// Appends `suffix` to the names of a member's folders.

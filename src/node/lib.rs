@@ -9,6 +9,7 @@ mod descriptors;
 mod directory_use;
 mod disk_orders;
 mod disks;
+mod divergence;
 mod embedded;
 mod epoch_guard;
 mod examine;

@@ -18,6 +18,7 @@ use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
 use cairn_catalog::rows::{ClusterRow, NodeProfile};
 use cairn_directories as directories;
+use cairn_jobs::Problem;
 use cairn_metadata::limits::VOTERS_DEFAULT;
 use cairn_metadata::{
     HealthBoard, IdentityRecord, MetadataClient, MetadataCopies, MetadataNode, NodeStatus, ShardStatus, add_member,
@@ -33,7 +34,7 @@ use super::examine::{in_directory, is_being_read, join_until, make_space_on_all}
 use super::lost_majority::{ServerPlaces, SteadyMessage, server_advice};
 use super::open_member::{MemberOpener, OpenMember, identity_in, set_aside};
 use crate::founding::FounderNode;
-use crate::{format0, register};
+use crate::{divergence, format0, register};
 
 /// Pause between two checks of the directories, and the longest wait for one check.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -59,6 +60,8 @@ pub struct RunningMembers {
     lost_majority: Arc<Mutex<SteadyMessage>>,
     /// The setting `cluster-key-file`, which a restore needs too.
     key_file: Arc<OnceLock<PathBuf>>,
+    /// The directories that have the note of `divergence`.
+    diverged: Arc<Mutex<BTreeSet<PathBuf>>>,
 }
 
 impl RunningMembers {
@@ -96,6 +99,11 @@ impl RunningMembers {
     /// Returns which directories are missing and which command continues without them, if too many members are gone.
     pub(crate) fn lost_majority(&self) -> Option<String> {
         self.lost_majority.lock().shown()
+    }
+
+    /// Returns a problem for each member that was set aside, and may have changes that the server lacks.
+    pub(crate) fn divergences(&self) -> Vec<Problem> {
+        self.diverged.lock().iter().map(|path| divergence::problem(path)).collect()
     }
 
     /// Names the configured file of the cluster key, for the command that [`RunningMembers::lost_majority`] prints.
@@ -136,6 +144,8 @@ enum Found {
     /// A disk that has no member, and has enough free space for one.
     FreeDisk(FreeDisk),
     FullDisk,
+    /// A member that was given up. It is set aside once another member runs, and can be compared with it.
+    GivenUp,
     NoDisk,
     Failure {
         reason: String,
@@ -282,9 +292,11 @@ impl Members {
         let trouble = match self.found.lock().get(path) {
             None => "does not answer".to_owned(),
             Some(Found::NoDisk) => "is empty".to_owned(),
-            Some(Found::Failure { reason, .. }) => format!("cannot be used: {reason}"),
+            Some(Found::Failure { reason, .. }) => {
+                format!("cannot be used: {reason}. It may have the newest changes, so keep a copy of it")
+            }
             Some(Found::Member) => format!("has a quarantined member: {}", quarantine?),
-            Some(Found::FreeDisk(_) | Found::FullDisk) => return None,
+            Some(Found::FreeDisk(_) | Found::FullDisk | Found::GivenUp) => return None,
         };
         Some(format!("{} {trouble}. ", path.display()))
     }
@@ -341,9 +353,13 @@ impl Members {
 
     async fn check_one(self: Arc<Self>, path: PathBuf) -> Result<Found> {
         if self.keeps_running(&path).await? {
+            if self.running.diverged.lock().contains(&path) {
+                self.read_divergence(&path).await?;
+            }
             return Ok(Found::Member);
         }
         self.close_in(&path).await;
+        self.read_divergence(&path).await?;
         if self.running.all().iter().any(is_working) {
             let cluster = self.cluster;
             in_directory(&path, move |path| format0::set_straggler_aside(path, cluster)).await?;
@@ -353,6 +369,12 @@ impl Members {
             bail!("its member belongs to another cluster, {}", identity.cluster);
         }
         if self.is_given_up(identity.node) {
+            let running = self.running.all();
+            if running.is_empty() {
+                return Ok(Found::GivenUp);
+            }
+            divergence::note(&self.opener.context, &path, &identity, &running).await?;
+            self.read_divergence(&path).await?;
             set_aside(&path, identity.node).await?;
             return in_directory(&path, without_member).await;
         }
@@ -362,6 +384,17 @@ impl Members {
         self.learn_given_up(identity);
         self.open_in(&path).await?;
         Ok(Found::Member)
+    }
+
+    async fn read_divergence(&self, path: &Path) -> Result<()> {
+        let has_note = in_directory(path, |path| Ok(files::exists(&path.join(directories::DIVERGED)))).await?;
+        let mut diverged = self.running.diverged.lock();
+        if has_note {
+            diverged.insert(path.to_owned());
+        } else {
+            diverged.remove(path);
+        }
+        Ok(())
     }
 
     /// Returns whether a member runs in the directory and should keep running. If so, also tells that member which

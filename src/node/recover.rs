@@ -114,6 +114,9 @@ pub async fn recover(context: &Context, data: &[PathBuf], data_shards: u32) -> R
     let faults = recovered.faults.iter().map(ToString::to_string).collect();
     let mut text = format!("metadata member {} of cluster {} continues alone\n", recovered.node, recovered.cluster);
     text.extend(recovered.faults.iter().map(|fault| format!("its log was damaged: {fault}\n")));
+    if !recovered.faults.is_empty() {
+        text += "warning: acknowledged changes behind the damage may be lost, even if only this member had them\n";
+    }
     text += &describe_shards(&recovered.shards, context.clock.wall());
     let text = text + SERVER_ADVICE + CHECK_ADVICE;
     Ok(Recovery { shards, faults, text })
@@ -167,10 +170,11 @@ fn further_entries(own: &[RecoveredShard], other: &[RecoveredShard]) -> u64 {
 fn describe_choice(member: &Member, own: &[RecoveredShard], other: &[RecoveredShard]) -> String {
     let last_change = own.iter().filter_map(|shard| shard.last_change).max();
     format!(
-        "member {} in {}: loses {} log entries; last kept change: {}",
+        "member {} in {}: loses {} log entries{}; last kept change: {}",
         member.node.0,
         member.data_directory.display(),
         further_entries(other, own),
+        if member.has_damaged_log { " that the learner has, and may lose any change behind the damage" } else { "" },
         last_change.map_or_else(|| "unknown".to_owned(), |time| time.to_string())
     )
 }

@@ -311,6 +311,7 @@ impl StatusSource for ClusterStatus {
         };
         let (jobs, mut reported) = jobs;
         reported.extend(self.own.list(&nodes));
+        reported.extend(self.own_members.divergences());
         reported.extend(members::of_full_devices(&responses));
         reported.extend(
             format.iter().filter_map(|root| members::of_upgrade(&members, root.format, self.context.clock.wall())),

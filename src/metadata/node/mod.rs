@@ -52,7 +52,7 @@ use cairn_runtime::disk::Disk;
 use cairn_runtime::kv::Kv;
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Context, Instant, boxed, watch};
-use cairn_types::{FormatNumber, LogIndex, NodeId, ShardId};
+use cairn_types::{FormatNumber, Generation, LogIndex, NodeId, ShardId};
 use parking_lot::{Mutex, RwLock};
 
 use self::flush::LogSpace;
@@ -162,6 +162,11 @@ impl MetadataNode {
     /// Returns the reason for the quarantine; `None` if the node is not quarantined.
     pub fn quarantine(&self) -> Option<String> {
         self.0.quarantine.lock().clone()
+    }
+
+    /// Returns the generation of the last start of `peer` that this node has heard of.
+    pub fn known_generation(&self, peer: NodeId) -> Option<Generation> {
+        self.0.log.generation(peer).map(|start| start.generation)
     }
 
     pub fn service(&self) -> Arc<dyn MetadataService> {
