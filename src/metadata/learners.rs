@@ -168,8 +168,9 @@ impl Pace {
         }
     }
 
+    /// A refused voter waits even for a learner that it has left behind. It is quarantined before that wait ends.
     fn can_release(&self, last: u64) -> bool {
-        !self.learners.values().any(|learner| learner.holds_up(last))
+        !self.is_refused && !self.learners.values().any(|learner| learner.holds_up(last))
     }
 
     /// Releases the entries up to `last`, unless an awaited learner lacks one. Returns whether they are released.
@@ -252,6 +253,17 @@ mod tests {
             assert!(!pace.is_in_step(LEARNER, now + LEARNER_SILENCE_MAX), "a silent learner may be lost");
             pace.has_format = false;
             assert!(!pace.is_in_step(LEARNER, now), "release 0.2.0 refuses a status with this field");
+        });
+    }
+
+    #[test]
+    fn a_refused_voter_does_not_go_on_alone() {
+        sim::run(1, |context| async move {
+            let mut pace = started();
+            assert_eq!(pace.release(11, context.clock.now()), [LEARNER]);
+            assert!(pace.try_release(12));
+            pace.is_refused = true;
+            assert!(!pace.try_release(13));
         });
     }
 
