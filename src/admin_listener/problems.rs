@@ -196,8 +196,8 @@ fn of_two_members(page: &StatusPage) -> Option<Problem> {
     let shards = page.shards.iter().filter(has_two_voters).count();
     let all = page.shards.len();
     let text = format!(
-        "{shards} of {all} shards have only two members, and stop if either one fails: add a metadata node, or give \
-         `cairn server` another disk"
+        "{shards} of {all} shards have only two members, and stop if either one fails: finish an upgrade that is \
+         under way, add a metadata node, or give `cairn server` another disk"
     );
     (shards > 0).then(|| problem(ProblemKind::MetadataMember, text))
 }

@@ -50,8 +50,8 @@ pub async fn find_backups(folder: Option<&Path>, data: &[PathBuf]) -> Result<Vec
     let newest: Vec<String> = newest.map(|file| file.path.display().to_string()).collect();
     ensure!(
         folder.is_none() || newest.len() <= 1,
-        "{place} has several series of backups, for example from a copy of this cluster, or from before a restore. \
-         Name the right file. The newest of each series are:\n{}",
+        "{place} has several series of backups. A copy of this cluster, a restore, an upgrade or a deleted file can \
+         begin a series. Name the right file. The newest of each series are:\n{}",
         newest.join("\n")
     );
     Ok(found.into_iter().map(|file| file.path).collect())
