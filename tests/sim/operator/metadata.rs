@@ -40,6 +40,11 @@ impl Operator<'_> {
                 let members = self.metadata.borrow().members.clone();
                 let victim = members[self.index(members.len())];
                 self.clock.sleep(self.seconds(0, 2)).await;
+                // A shard has two members until a further node is up. It then needs the victim, and the nodes say so.
+                let machines = members.iter().chain([&leaving]).map(|node| self.cluster.metadata_machine(*node));
+                for machine in machines.filter(|machine| machine.is_running()) {
+                    expect_from(&machine.host.context(), "too few metadata nodes run");
+                }
                 self.cluster.metadata_machine(victim).kill().await;
                 self.clock.sleep(self.seconds(10, 15)).await;
                 self.cluster.start_metadata(victim).await;
