@@ -10,7 +10,7 @@ import pytest
 from harness.accounts import AdminCli, Keys, Refused, admin_cli, admin_url, create_fixed_key, new_account, random_name
 from harness.errors import refused
 from harness.raw_http import send
-from harness.releases import PREVIOUS_BINARY, running
+from harness.releases import PREVIOUS_BINARY, format_of, running
 from harness.signing import plain
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs the admin API")
@@ -152,6 +152,11 @@ def test_a_gateway_of_the_previous_release_never_makes_another_key(own_server, k
         pytest.skip("needs CAIRN_PREVIOUS_BIN")
     with running({"CAIRN_BIN": PREVIOUS_BINARY}):
         server = own_server.start()
-    with pytest.raises(Refused, match=r"NoSuchOperation.*upgrade the server first"):
+    expected = {server.access_key}
+    if format_of(server.disks()[0]) == 1:  # release 0.1.0 has no fixed keys
+        with pytest.raises(Refused, match=r"NoSuchOperation.*upgrade the server first"):
+            create_fixed_key(server, keys)
+    else:
         create_fixed_key(server, keys)
-    assert [key["access_key"] for key in admin_cli(server).call("key", "list")["keys"]] == [server.access_key]
+        expected.add(keys.access_key)
+    assert {key["access_key"] for key in admin_cli(server).call("key", "list")["keys"]} == expected

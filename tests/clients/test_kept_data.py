@@ -74,14 +74,22 @@ def test_the_cluster_of_the_previous_release_is_read_back_whole(own_cluster):
     with running(release):
         expected = restore(own_cluster, FOLDER / f"format-{number}")
         own_cluster.start()
-    assert describe(own_cluster.s3()) == expected
 
     def old_processes():
         return [process for process in upgrade_status(own_cluster)["processes"] if process["format"] <= number]
 
-    # The processes that wrote the archive were killed, so the metadata still lists their sessions. Each session looks
-    # like a process that runs the old release. An upgrade must wait until they expire, about 30 s after the start.
-    wait_until(lambda: not old_processes(), "the old gateway's session has expired")
-    upgrade_command(own_cluster, "finish")
-    assert upgrade_status(own_cluster)["format"] == number + 1
-    assert_everything_works(own_cluster.s3(), expected)
+    with kept_tier(own_cluster), kept_vault(own_cluster):
+        assert describe(own_cluster.s3()) == expected
+        # The processes that wrote the archive were killed, so the metadata still lists their sessions. Each session
+        # looks like a process of the old release. An upgrade must wait until they expire, about 30 s after the start.
+        wait_until(lambda: not old_processes(), "the old gateway's session has expired")
+        upgrade_command(own_cluster, "finish")
+        assert upgrade_status(own_cluster)["format"] == number + 1
+        assert_everything_works(own_cluster.s3(), expected)
+
+
+def test_the_cluster_of_the_newest_format_is_read_back_whole(own_cluster):
+    expected = restore(own_cluster, FOLDER / f"format-{FORMATS[-1]}")
+    own_cluster.start()
+    with kept_tier(own_cluster), kept_vault(own_cluster):
+        assert_everything_works(own_cluster.s3(), expected)
