@@ -4,11 +4,15 @@
 //! Only builds with the feature `planted` contain these bugs, and such a build must have debug assertions. In every
 //! other build [`Bug::is_planted`] is the constant `false`. With the feature, a bug is active until its `Planted` guard
 //! is dropped. It affects only the thread that planted it, because a simulated cluster runs on one thread.
+//!
+//! A test of a real process names a bug in the variable `CAIRN_TEST_PLANTED_BUG`. That bug is active on all threads.
+//! Only dev-dependencies ask for the feature, so only the binary that is built together with the tests reads the
+//! variable.
 
 #[cfg(feature = "planted")]
-use self::with_bugs::PLANTED;
-#[cfg(feature = "planted")]
 pub use self::with_bugs::Planted;
+#[cfg(feature = "planted")]
+use self::with_bugs::{PLANTED, PLANTED_IN_PROCESS};
 
 /// A bug that a test can plant.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -124,10 +128,16 @@ pub enum Bug {
     CursorPassesUncopiedKey,
     /// A gateway answers 404 for a key while the source of its bucket is down.
     OutageReadsAsMissing,
+    /// The right to set an object's ACL is enough to let everybody replace and delete the object.
+    ObjectAclGivesWriting,
+    /// A caller may set a replication rule for keys that the caller is denied to read.
+    ReplicationLiftsDeny,
+    /// A mirror rule stores its copies although the bucket's policy denies the write.
+    MirrorIgnoresDeny,
 }
 
 impl Bug {
-    pub const ALL: [Self; 50] = [
+    pub const ALL: [Self; 53] = [
         Self::TokenOutlivesRole,
         Self::LockIgnored,
         Self::OrderByClock,
@@ -178,12 +188,15 @@ impl Bug {
         Self::DeletedKeyImported,
         Self::CursorPassesUncopiedKey,
         Self::OutageReadsAsMissing,
+        Self::ObjectAclGivesWriting,
+        Self::ReplicationLiftsDeny,
+        Self::MirrorIgnoresDeny,
     ];
 
-    /// Returns whether this bug is active on this thread.
+    /// Returns whether this bug is active on this thread, or in the whole process.
     #[cfg(feature = "planted")]
     pub fn is_planted(self) -> bool {
-        PLANTED.get() == Some(self)
+        PLANTED.get() == Some(self) || *PLANTED_IN_PROCESS == Some(self)
     }
 
     /// Returns `false`: this build contains no planted bugs.
@@ -199,6 +212,7 @@ mod with_bugs {
     use std::cell::Cell;
     use std::marker::PhantomData;
     use std::panic::{AssertUnwindSafe, catch_unwind};
+    use std::sync::LazyLock;
 
     use super::Bug;
 
@@ -208,6 +222,12 @@ mod with_bugs {
     thread_local! {
         pub(super) static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
     }
+
+    pub(super) static PLANTED_IN_PROCESS: LazyLock<Option<Bug>> = LazyLock::new(|| {
+        let name = std::env::var("CAIRN_TEST_PLANTED_BUG").ok()?;
+        let bug = Bug::ALL.into_iter().find(|bug| format!("{bug:?}") == name);
+        Some(bug.expect("a test plants only bugs that exist"))
+    });
 
     impl Bug {
         /// Runs `test` with this bug. Returns the message of its panic, or `None` if the test does not find the bug.
