@@ -7,6 +7,7 @@ use cairn_iam::form_of;
 use cairn_model::admin::AdminError;
 use cairn_model::identity::{Token, policy_allowing};
 use cairn_model::unfinished_upgrade;
+use cairn_policy::{Action, Setting};
 use cairn_s3::auth::sign::UnsignedRequest;
 use cairn_s3::auth::{uri_encode, uri_encode_path};
 use http::header::{HOST, RANGE};
@@ -81,7 +82,7 @@ pub(crate) async fn share(call: Called) -> Answer {
     let token = Token {
         shared_etag,
         // The signature ties the token to one key, because nobody gets the token's secret.
-        policy: policy_allowing(&["s3:GetObject", "s3:GetObjectVersion", "kms:Decrypt"]),
+        policy: policy_allowing(&Setting::ShareLink.rights().actions().map(Action::as_str).collect::<Vec<_>>()),
         is_sign_in: false,
         ..session.token().clone()
     };

@@ -17,7 +17,7 @@ pub enum ActionScope {
     OwnedObject,
     /// A key of the key service. Only the policy of a user can name such an action.
     KmsKey,
-    /// A user, group, role, policy or provider. The policy of a bucket cannot name such an action.
+    /// A user, group, role, policy or provider, or an admin operation. A bucket's policy cannot name such an action.
     Identity,
 }
 
@@ -267,6 +267,8 @@ actions! {
         GetLoginProfile "iam:GetLoginProfile";
         DeleteLoginProfile "iam:DeleteLoginProfile";
         GetAccountPasswordPolicy "iam:GetAccountPasswordPolicy";
+        ViewCluster "cairn:ViewCluster";
+        AdministerCluster "cairn:AdministerCluster";
     }
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct AcceptedArns<'a> {
     full: Option<&'a str>,
     /// Whether the resource and the policy belong to different accounts.
     pub(crate) is_foreign: bool,
-    /// Whether the ARNs end with `bucket/`, and stand for all keys of the bucket.
+    /// Whether the ARNs stand for all resources whose ARNs begin with them.
     pub(crate) is_prefix: bool,
 }
 
@@ -49,10 +49,15 @@ impl ResourceArns {
         Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full, is_prefix: false }
     }
 
-    /// Creates the common prefix of the ARNs of all objects in a bucket.
-    pub(crate) fn of_all_keys(bucket: BucketRef<'_>) -> Self {
+    /// Creates the common start of the ARNs of all KMS keys.
+    pub(crate) fn of_kms_keys() -> Self {
+        Self { is_prefix: true, ..Self::of_text("arn:aws:kms:") }
+    }
+
+    /// Creates the common start of the ARNs of all objects whose keys begin with `prefix`.
+    pub(crate) fn of_keys(bucket: BucketRef<'_>, prefix: &str) -> Self {
         let Self { short, full, .. } = Self::new(bucket, None);
-        Self { short: short + "/", full: full.map(|full| full + "/"), is_prefix: true }
+        Self { short: short + "/" + prefix, full: full.map(|full| full + "/" + prefix), is_prefix: true }
     }
 
     /// Returns the ARNs that name the resource in the bucket's policy, and in policies of the bucket's account. In
@@ -69,6 +74,11 @@ impl ResourceArns {
 }
 
 impl AcceptedArns<'_> {
+    /// Accepts the short form even for a bucket in the namespace of another account.
+    pub(crate) fn in_any_namespace(self) -> Self {
+        Self { is_foreign: false, ..self }
+    }
+
     /// Returns whether `is_named` holds for any of the ARNs.
     pub(crate) fn any(self, is_named: impl Fn(&str) -> bool) -> bool {
         let accepts_short = !self.is_foreign || self.full.is_none();

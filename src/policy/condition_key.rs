@@ -27,6 +27,8 @@ pub enum Fact {
     PrincipalTag,
     /// The time at which the caller's temporary credentials were issued.
     TokenIssueTime,
+    /// Whether temporary credentials were issued after multi-factor authentication, which Cairn does not have.
+    MultiFactorAuth,
     /// The ARN of the OIDC provider through which the caller has signed in.
     FederatedProvider,
     /// A claim in the token of an OIDC provider, such as `sub`.
@@ -43,6 +45,8 @@ pub enum Fact {
     PermissionsBoundary,
     /// The compartment of the bucket. The request's context gives it only for a bucket that does not exist yet.
     Compartment,
+    /// The account that owns the bucket, role, user or key.
+    ResourceAccount,
     /// The address that the request came from.
     SourceIp,
     /// Whether the request came over TLS.
@@ -99,13 +103,15 @@ pub enum Fact {
     IfNoneMatch,
     /// Whether a request with the action `s3:PutObject` makes an object visible. The upload of a part does not.
     CreatesObject,
+    /// Whether the request asks for an upload callback.
+    Callback,
     /// The value of a header that every request can have.
     Header(&'static str),
     /// The value of a header that only some operations read. A presigned URL or a form can give the value in a
     /// parameter or field instead.
     OperationHeader(KeyGroup, &'static str),
-    /// Information that requests to Cairn never have. Examples are multi-factor authentication, a VPC and an AWS
-    /// organisation. The condition key is always absent, as on AWS for a request without that information.
+    /// Information that requests to Cairn never have. Examples are a VPC and an AWS organisation. The condition key
+    /// is always absent, as on AWS for a request without that information.
     /// A service makes no request, and has a few of these keys, such as `aws:SourceArn`.
     AlwaysAbsent,
 }
@@ -138,7 +144,8 @@ pub enum KeyGroup {
 }
 
 /// The name of each condition key in lower case. Some names refer to one tag ([`Fact::has_tag`]). A policy adds the
-/// tag's key to such a name, as in `s3:ExistingObjectTag/team`.
+/// tag's key to such a name, as in `s3:ExistingObjectTag/team`. `document/format_2.rs` keeps the newest keys out of
+/// stored policies during an upgrade.
 const KEYS: &[(&str, Fact)] = &[
     ("aws:username", Fact::UserName),
     ("aws:userid", Fact::UserId),
@@ -146,6 +153,7 @@ const KEYS: &[(&str, Fact)] = &[
     ("aws:principalaccount", Fact::PrincipalAccount),
     ("aws:principaltype", Fact::PrincipalType),
     ("aws:principaltag", Fact::PrincipalTag),
+    ("aws:resourceaccount", Fact::ResourceAccount),
     ("aws:sourceip", Fact::SourceIp),
     ("aws:securetransport", Fact::SecureTransport),
     ("aws:currenttime", Fact::CurrentTime),
@@ -159,7 +167,7 @@ const KEYS: &[(&str, Fact)] = &[
     ("aws:calledvialast", Fact::AlwaysAbsent),
     ("aws:federatedprovider", Fact::FederatedProvider),
     ("aws:multifactorauthage", Fact::AlwaysAbsent),
-    ("aws:multifactorauthpresent", Fact::AlwaysAbsent),
+    ("aws:multifactorauthpresent", Fact::MultiFactorAuth),
     ("aws:principalorgid", Fact::AlwaysAbsent),
     ("aws:principalorgpaths", Fact::AlwaysAbsent),
     ("aws:principalservicename", Fact::AlwaysAbsent),
@@ -176,6 +184,7 @@ const KEYS: &[(&str, Fact)] = &[
     ("aws:vpcsourceip", Fact::AlwaysAbsent),
     ("aws:requesttag", Fact::RequestTag),
     ("aws:tagkeys", Fact::TagKeys),
+    ("cairn:callback", Fact::Callback),
     ("cairn:compartment", Fact::Compartment),
     ("iam:resourcetag", Fact::ResourceTag),
     ("iam:permissionsboundary", Fact::PermissionsBoundary),
@@ -186,6 +195,7 @@ const KEYS: &[(&str, Fact)] = &[
     ("oss:buckettag", Fact::BucketTag),
     ("oss:x-oss-acl", Fact::OssBucketAcl),
     ("oss:x-oss-object-acl", Fact::OssObjectAcl),
+    ("s3:resourceaccount", Fact::ResourceAccount),
     ("s3:prefix", Fact::Prefix),
     ("s3:delimiter", Fact::Delimiter),
     ("s3:max-keys", Fact::MaxKeys),
@@ -228,6 +238,9 @@ const KEYS: &[(&str, Fact)] = &[
     ("s3:dataaccesspointarn", Fact::AlwaysAbsent),
 ];
 
+/// The names that may follow an OIDC provider, as in `login.example.org:sub`.
+const CLAIMS: [&str; 6] = ["aud", "oaud", "sub", "azp", "amr", "email"];
+
 /// A condition key such as `aws:SourceIp` or `s3:ExistingObjectTag/team`. The part after `/` is the key of a tag.
 /// Case matters in neither part.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -247,7 +260,7 @@ impl ConditionKey {
     /// Reads `PROVIDER:sub`, where the provider is a URL without its scheme.
     fn parse_claim(text: &str) -> Option<Self> {
         let (provider, claim) = text.rsplit_once(':')?;
-        let name = ["aud", "sub", "azp", "amr"].into_iter().find(|name| name.eq_ignore_ascii_case(claim))?;
+        let name = CLAIMS.into_iter().find(|name| name.eq_ignore_ascii_case(claim))?;
         let provider = provider.to_ascii_lowercase();
         // MinIO's `jwt:sub` and a URL with its scheme would never have a value.
         let is_other =
@@ -310,6 +323,7 @@ impl Fact {
             | Self::PrincipalTag
             | Self::SourceIp
             | Self::TokenIssueTime
+            | Self::MultiFactorAuth
             | Self::FederatedProvider
             | Self::Claim(_)
             | Self::Parameter(_)
@@ -318,6 +332,7 @@ impl Fact {
             | Self::ResourceTag
             | Self::PermissionsBoundary
             | Self::Compartment
+            | Self::ResourceAccount
             | Self::SecureTransport
             | Self::TlsVersion
             | Self::CurrentTime
@@ -327,6 +342,7 @@ impl Fact {
             | Self::SignatureVersion
             | Self::AuthType
             | Self::AccessKeyId
+            | Self::Callback
             | Self::BucketTag
             | Self::SignatureAge
             | Self::ContentSha256
@@ -339,7 +355,41 @@ impl Fact {
     /// Returns whether the condition key describes a client's request, as `aws:SourceIp` does. Replication writes a
     /// replica without such a request, so the condition key has no value then.
     pub(crate) fn needs_client(self) -> bool {
-        let is_of_principal = matches!(
+        !self.is_of_caller()
+            && !matches!(
+                self,
+                Self::SecureTransport
+                    | Self::CurrentTime
+                    | Self::EpochTime
+                    | Self::Compartment
+                    | Self::ResourceAccount
+                    | Self::BucketTag
+                    | Self::AlwaysAbsent
+            )
+    }
+
+    /// Returns whether the condition key tests the client's address or TLS.
+    pub(crate) fn is_of_connection(self) -> bool {
+        matches!(self, Self::SourceIp | Self::SecureTransport | Self::TlsVersion)
+    }
+
+    /// Returns whether the condition key tests how a request was sent: its connection, headers or signature.
+    pub(crate) fn is_of_transport(self) -> bool {
+        self.is_of_connection()
+            || matches!(
+                self,
+                Self::Header(_)
+                    | Self::SignatureVersion
+                    | Self::AuthType
+                    | Self::SignatureAge
+                    | Self::ContentSha256
+                    | Self::AccessKeyId
+            )
+    }
+
+    /// Returns whether the value says who the caller is.
+    pub(crate) fn is_of_caller(self) -> bool {
+        matches!(
             self,
             Self::UserName
                 | Self::UserId
@@ -348,19 +398,10 @@ impl Fact {
                 | Self::PrincipalType
                 | Self::PrincipalTag
                 | Self::TokenIssueTime
+                | Self::MultiFactorAuth
                 | Self::FederatedProvider
                 | Self::Claim(_)
-        );
-        !is_of_principal
-            && !matches!(
-                self,
-                Self::SecureTransport
-                    | Self::CurrentTime
-                    | Self::EpochTime
-                    | Self::Compartment
-                    | Self::BucketTag
-                    | Self::AlwaysAbsent
-            )
+        )
     }
 
     /// Returns whether the condition key must name one tag, as in `s3:ExistingObjectTag/team`.
@@ -420,11 +461,11 @@ mod tests {
             "s3:ExistingObjectTag/",
             "s3:x-amz-ac1",
             "s3:LocationConstraint",
-            "aws:ResourceAccount",
+            "aws:ResourceOrgID",
             "iam:PassedToService",
             "jwt:sub",
             "https://example.org:sub",
-            "example.org:email",
+            "example.org:name",
         ] {
             assert_eq!(ConditionKey::parse(text), None, "{text}");
         }

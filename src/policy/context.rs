@@ -8,7 +8,10 @@ use std::net::IpAddr;
 use cairn_types::UnixMillis;
 
 use crate::condition_key::{ConditionKey, Fact};
-use crate::{BucketAccess, LOGGING_SERVICE, Principal, ServiceCaller};
+use crate::{LOGGING_SERVICE, Principal, Question, ServiceCaller};
+
+/// The value of `aws:userid` and `aws:PrincipalAccount` in an unsigned request.
+pub(crate) const ANONYMOUS: &str = "anonymous";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Value<'a> {
@@ -108,6 +111,21 @@ pub trait RequestContext {
     /// Returns the values of `key`, or [`Values::Absent`] if the request has none. This method is never called for the
     /// caller's name, id, ARN, account and type: those values are taken from the [`Principal`].
     fn values(&self, key: &ConditionKey) -> Values<'_>;
+
+    fn connection(&self) -> Connection {
+        Connection::Present
+    }
+}
+
+/// Says whether a decision has a client's connection to test.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Connection {
+    Present,
+    /// Background work has no client. A `Deny` that tests the address or TLS does not apply.
+    Absent,
+    /// The decision repeats an earlier one, whose request is gone. Conditions on that request count as they did then:
+    /// they neither take an `Allow` away nor make a `Deny` apply.
+    Past,
 }
 
 /// A request for which all condition keys are absent.
@@ -123,25 +141,37 @@ impl RequestContext for NoContext {
 /// Caches the value of each condition key for the duration of one decision. A policy may name a key in hundreds of
 /// places, and finding its value may mean reading all headers.
 pub(crate) struct CachedContext<'a> {
-    context: &'a dyn RequestContext,
-    bucket: Option<&'a BucketAccess>,
+    question: &'a Question<'a>,
     cached: RefCell<BTreeMap<ConditionKey, Values<'a>>>,
 }
 
 impl<'a> CachedContext<'a> {
-    pub(crate) fn new(context: &'a dyn RequestContext, bucket: Option<&'a BucketAccess>) -> Self {
-        Self { context, bucket, cached: RefCell::default() }
+    pub(crate) fn new(question: &'a Question<'a>) -> Self {
+        Self { question, cached: RefCell::default() }
     }
 }
 
 impl RequestContext for CachedContext<'_> {
+    fn connection(&self) -> Connection {
+        self.question.context.connection()
+    }
+
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         if let Some(values) = self.cached.borrow().get(key) {
             return values.clone();
         }
-        let values = match (key.fact(), self.bucket) {
+        let Question { action, resource, context, .. } = *self.question;
+        let values = match (key.fact(), resource.bucket()) {
             (Fact::BucketTag, Some(bucket)) => Values::of_tag(&bucket.tags, key),
-            _ => self.context.values(key),
+            (Fact::ResourceAccount, _) if key.name().starts_with("s3:") && !action.as_str().starts_with("s3:") => {
+                Values::Absent
+            }
+            // A simulation can name another account.
+            (Fact::ResourceAccount, _) => match context.values(key) {
+                Values::Absent => Values::of(self.question.resource_account()),
+                given => given,
+            },
+            _ => context.values(key),
         };
         self.cached.borrow_mut().insert(key.clone(), values.clone());
         values
@@ -173,7 +203,11 @@ impl<'a> Keys<'a> {
             }
             return Values::One(value);
         }
+        let is_anonymous = *self.principal == Principal::Anonymous;
         let known = match key.fact() {
+            Fact::UserId | Fact::PrincipalAccount if is_anonymous => Some(ANONYMOUS.to_owned()),
+            // Unlike `aws:ViaAWSService`, this key exists only for signed requests.
+            Fact::IsService if is_anonymous && key.name() == "aws:principalisawsservice" => None,
             Fact::UserName => self.principal.user_name().map(str::to_owned),
             Fact::UserId => self.principal.unique_id(),
             Fact::PrincipalArn => match self.principal {

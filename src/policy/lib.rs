@@ -20,25 +20,30 @@ mod condition_key;
 mod context;
 mod decide;
 mod document;
+mod exposure;
 pub mod limits;
 mod oss_acl;
 mod ownership;
 mod pattern;
 mod principal;
 mod public_access;
+mod setting;
+mod unique_id;
 
 pub use acl::{Acl, AclError, AclTarget};
 pub use action::{Action, ActionScope, ActionSet, actions_matching};
 pub use arn::BucketRef;
 pub use condition_key::{ConditionKey, Fact, KeyGroup};
-pub use context::{NoContext, RequestContext, Value, Values};
+pub use context::{Connection, NoContext, RequestContext, Value, Values};
 pub use decide::{
     AccessedResource, Allowed, BucketAccess, Ceiling, CeilingKind, Decision, Denied, ObjectState, Question, decide,
     denies_trusted_source,
 };
 pub use document::{
-    BucketPolicy, DialectWarning, IdentityPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError, TrustPolicy,
-    dialect_warnings, policy_characters, require_format_1,
+    ArnForm, BucketPolicy, DialectWarning, IdentityPolicy, KeptPolicy, KeptUser, NameToday, NamedHolder,
+    NamedPrincipal, PolicyError, TrustPolicy, dialect_warnings, key_of_format_3, policy_characters, require_format_1,
 };
 pub use ownership::NewAcl;
 pub use principal::{Issuer, LOGGING_SERVICE, Principal, ServiceCaller, SessionCaller};
+pub use setting::{AclEdit, Author, MissingRight, Reach, RequiredRights, Setting};
+pub use unique_id::{STRICT_ID_MARK, is_strict_id};

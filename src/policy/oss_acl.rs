@@ -3,6 +3,8 @@
 //! Such a grant on a bucket opens each object without an ACL of its own, whichever account owns the object. `WRITE`
 //! also allows deleting, and unlike in S3 it has a meaning on an object.
 
+use cairn_types::CanonicalId;
+use cairn_types::planted::Bug;
 use cairn_types::s3::{Grant, Grantee, Group, OssAcl, Permission};
 
 use crate::acl::{Acl, AclTarget, GrantScope};
@@ -63,6 +65,20 @@ impl Acl {
     pub fn opens_objects(&self, permission: Permission) -> bool {
         self.grants(&OSS_USERS, permission)
     }
+
+    /// Returns the same for the ACL of an object of `owner`. Only the bucket's account decides who writes, so `WRITE`
+    /// has no effect on an object of another account.
+    pub fn opens_object_of(&self, permission: Permission, owner: &CanonicalId, bucket: &BucketAccess) -> bool {
+        let may_open_writing = *owner == bucket.owner || Bug::ObjectAclGivesWriting.is_planted();
+        self.opens_objects(permission) && (permission != Permission::Write || may_open_writing)
+    }
+
+    /// Removes the grant that lets everybody replace and delete an object.
+    #[must_use]
+    pub fn without_open_writing(mut self) -> Self {
+        self.grants.retain(|grant| *grant != Grant::to_group(Group::OssUsers, Permission::Write));
+        self
+    }
 }
 
 impl BucketAccess {
@@ -90,7 +106,7 @@ impl BucketAccess {
         self.policy.as_ref().is_some_and(|policy| policy.policy().is_ram())
     }
 
-    fn obeys_public_acls(&self) -> bool {
+    pub(crate) fn obeys_public_acls(&self) -> bool {
         self.ownership.has_acls() && !self.public_access_block.ignore_public_acls
     }
 }
@@ -106,8 +122,9 @@ pub(crate) fn ask(bucket: &BucketAccess, action: Action, state: ObjectState<'_>)
         _ => GrantScope::OnObject.permission_for(action).filter(|permission| *permission == Permission::Read)?,
     };
     match state {
-        ObjectState::Present { acl: Some(own), .. } => {
-            (bucket.obeys_public_acls() && own.opens_objects(permission)).then_some(Decision::Allow(Allowed::ObjectAcl))
+        ObjectState::Present { acl: Some(own), owner } => {
+            let is_open = bucket.obeys_public_acls() && own.opens_object_of(permission, owner, bucket);
+            is_open.then_some(Decision::Allow(Allowed::ObjectAcl))
         }
         _ if !bucket.opens_objects(permission) => None,
         ObjectState::Unread => Some(Decision::NeedsObject),

@@ -5,6 +5,7 @@ use cairn_types::s3::PublicAccessBlock;
 
 use crate::acl::Acl;
 use crate::condition::{Comparison, Condition, Test};
+use crate::context::ANONYMOUS;
 use crate::document::{BucketPolicy, Effect, Policy, Statement};
 
 /// Whether grants to public groups count.
@@ -36,7 +37,12 @@ impl BucketPolicy {
 
 /// Implements [`BucketPolicy::is_public`].
 pub(crate) fn is_public(policy: &Policy) -> bool {
-    policy.statements().iter().any(|statement| {
+    public_statements(policy).next().is_some()
+}
+
+/// Returns the statements that allow something to everybody.
+pub(crate) fn public_statements(policy: &Policy) -> impl Iterator<Item = &Statement> {
+    policy.statements().iter().filter(|statement| {
         let is_for_all = statement.principals.as_ref().is_some_and(|principals| principals.include_everyone());
         statement.effect == Effect::Allow && is_for_all && !restricts_callers(statement)
     })
@@ -75,7 +81,10 @@ fn is_fixed(condition: &Condition) -> bool {
         return false;
     }
     match comparison {
-        Comparison::Patterns(_, patterns) => patterns.iter().all(|pattern| pattern.as_fixed().is_some()),
+        // Anybody can be the caller `anonymous`.
+        Comparison::Patterns(_, patterns) => {
+            patterns.iter().all(|pattern| pattern.as_fixed().is_some_and(|text| text != ANONYMOUS))
+        }
         Comparison::Arns(arns) => arns.iter().all(|arn| arn.is_fixed()),
         Comparison::Networks(networks) => networks.iter().all(|network| !network.is_very_broad()),
         Comparison::Numbers(..) | Comparison::Dates(..) | Comparison::Bools(_) | Comparison::Binaries(_) => false,

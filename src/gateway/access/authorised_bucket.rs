@@ -25,6 +25,7 @@ mod when_found;
 
 use std::sync::Arc;
 
+use cairn_bucket_logs::OperationLabel;
 use cairn_catalog::command::CheckedObject;
 use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_imports::through::{Lookup, Overlay};
@@ -141,6 +142,11 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         &self.name.name
     }
 
+    /// Returns the request as the access check sees it.
+    pub(crate) fn exchange(&self) -> &Exchange {
+        &self.exchange
+    }
+
     /// Returns the name with its namespace.
     pub(crate) fn qualified_name(&self) -> &QualifiedName {
         &self.name
@@ -196,7 +202,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     pub(crate) async fn view_for_cleanup(&self) -> BucketView {
         let mut exchange = self.exchange.clone();
         exchange.renew_deadline();
-        let current = look_up(&exchange, &self.name, exchange.gateway.buckets().moment()).await;
+        let current = find_bucket(&exchange, &self.name, exchange.gateway.buckets().moment()).await;
         current.as_ref().unwrap_or(&self.bucket).view()
     }
 
@@ -244,6 +250,14 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         rights.iter().try_for_each(|right| require_allowed(decide_right(&self.exchange, &self.bucket, right, state)))
     }
 
+    /// Writes the line for the copy that a mirror rule has stored for this request.
+    fn log_mirrored(&self, key: &ObjectKey, found: &OpenVersion) {
+        if !found.is_foreign() {
+            let line = self.exchange.begin_line(&self.bucket, OperationLabel::IndirectPut, key);
+            line.end(&self.bucket, Ok(Some(found.version().facts.size)));
+        }
+    }
+
     /// Reads a version that is not a delete marker. Checks no rights on that version.
     ///
     /// # Errors
@@ -264,7 +278,8 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
                 };
                 return match self.objects().open(&view, request).await {
                     Err(ObjectError::NoSuchKey) if version_id.is_none() && self.bucket.has_mirror_rules() => {
-                        self.open_mirrored(Lookup { body, ..Lookup::of_attributes(key, None) }).await
+                        let found = self.open_mirrored(Lookup { body, ..Lookup::of_attributes(key, None) }).await;
+                        found.inspect(|found| self.log_mirrored(key, found))
                     }
                     found => Ok(found?),
                 };
@@ -281,8 +296,22 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     }
 }
 
-/// Finds a bucket without checking any right. Through an added domain, a bucket of another owner counts as missing.
+/// Finds a bucket without checking any right. Every request that uses a bucket comes through here.
+///
+/// # Errors
+/// `NoSuchBucket`; `AccessDenied` if the bucket's account is disabled.
 pub(crate) async fn look_up(exchange: &Exchange, name: &QualifiedName, since: Moment) -> Result<Arc<Bucket>, S3Error> {
+    let mut bucket = find_bucket(exchange, name, since).await?;
+    if bucket.account().require_open().is_err() {
+        // The cached bucket may be gone, and its name may belong to another account.
+        bucket = Box::pin(find_bucket(exchange, name, exchange.began)).await?;
+        bucket.account().require_open()?;
+    }
+    Ok(bucket)
+}
+
+/// Through an added domain, a bucket of another owner counts as missing.
+async fn find_bucket(exchange: &Exchange, name: &QualifiedName, since: Moment) -> Result<Arc<Bucket>, S3Error> {
     let found = exchange.gateway.buckets().find(name, since, exchange.deadline).await;
     let found = found.map_err(|error| catalog_failed(&error))?;
     let hosted = exchange.facts.head().hosted_bucket();

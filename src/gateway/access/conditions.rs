@@ -272,9 +272,10 @@ impl ConditionValues<'_> {
             Fact::LegalHold => Values::of(request.legal_hold()),
             Fact::KmsKey => Values::of(self.kms_key()),
             Fact::OssBucketAcl | Fact::OssObjectAcl => self.oss_acl(key.fact(), |name| request.header(name)),
+            Fact::Callback => Values::One(Value::Bool(request.keys.has_callback)),
             Fact::AccessKeyId => Values::of(self.access_key),
-            // `cairn-policy` gets this value from the bucket.
-            Fact::BucketTag => Values::Absent,
+            // `cairn-policy` gets these values from the resource.
+            Fact::BucketTag | Fact::ResourceAccount => Values::Absent,
             Fact::IfNoneMatch if !self.has_versions && request.head().forbids_overwrite() => Values::One("*".into()),
             // Unlike AWS, Cairn also accepts an ETag in this header. Such a write can replace an object, so it must not
             // satisfy a policy that demands the header.
@@ -284,7 +285,7 @@ impl ConditionValues<'_> {
             Fact::UserName | Fact::UserId | Fact::PrincipalArn | Fact::PrincipalAccount | Fact::PrincipalType => {
                 Values::Absent
             }
-            Fact::TokenIssueTime | Fact::FederatedProvider | Fact::Claim(_) => {
+            Fact::TokenIssueTime | Fact::MultiFactorAuth | Fact::FederatedProvider | Fact::Claim(_) => {
                 self.token.map(|token| token.values(key)).unwrap_or_default()
             }
             // `cairn-iam` adds these values for its calls.

@@ -27,11 +27,13 @@ mod other_region;
 mod referer;
 mod right;
 mod ruling;
+mod settings;
 
 pub(crate) use authorised_bucket::{
     Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, Symlinks, WhenFound, look_up, retry_on_change,
     storage_headers,
 };
+pub(crate) use cairn_model::buckets::is_private_replica;
 pub(crate) use conditions::setting_headers;
 pub(crate) use kinds::{Access, DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnDownload, OnNewBucket};
 pub(crate) use missing_object::name_missing_key;
@@ -40,4 +42,5 @@ pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, requi
 pub(crate) use other_region::require_configurable;
 pub(crate) use referer::check_referer;
 pub(crate) use right::{READ, READ_TAGS, Right, ServedIn, VersionActions};
-pub(crate) use ruling::{CommonValues, is_private_replica, require_key_use};
+pub(crate) use ruling::{CommonValues, require_key_use};
+pub(crate) use settings::{NewSetting, require_for_policy};

@@ -13,8 +13,14 @@ use cairn_s3::operation::{CopyMetadata, Operation};
 
 use crate::request::OperationKeys;
 
-pub(crate) const NO_KEYS: OperationKeys =
-    OperationKeys { actions: &[], of_request: &[], of_upload: &[], creates_object: None, replaces_metadata: false };
+pub(crate) const NO_KEYS: OperationKeys = OperationKeys {
+    actions: &[],
+    of_request: &[],
+    of_upload: &[],
+    creates_object: None,
+    replaces_metadata: false,
+    has_callback: false,
+};
 
 /// The actions that a write needs for the object and for its settings.
 const NEW_OBJECT: &[Action] = &[
@@ -36,8 +42,18 @@ const DELETION: &[Action] = &[Action::DeleteObject, Action::DeleteObjectVersion,
 const READING: &[Action] =
     &[Action::GetObject, Action::GetObjectVersion, Action::GetObjectAttributes, Action::GetObjectVersionAttributes];
 
-/// Returns the row of an operation. A new operation does not compile until it has one.
 pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
+    // A form names its callback in a field, which is read later.
+    let has_callback = match operation {
+        Operation::PutObject(put) => put.callback.is_some(),
+        Operation::CompleteMultipartUpload(complete) => complete.callback.is_some(),
+        _ => false,
+    };
+    OperationKeys { has_callback, ..row_of(operation) }
+}
+
+/// Returns the row of an operation. A new operation does not compile until it has one.
+fn row_of(operation: &Operation) -> OperationKeys {
     use KeyGroup::{
         Acl, CopySource, CustomerKey, Delimiter, Encryption, IfMatch, IfNoneMatch, LegalHold, MaxKeys,
         MetadataDirective, Ownership, Prefix, Retention, Storage, Tags,
@@ -128,6 +144,9 @@ pub(crate) fn condition_keys_of(operation: &Operation) -> OperationKeys {
         | Operation::GetBucketConfiguration(_)
         | Operation::PutBucketConfiguration(_)
         | Operation::DeleteBucketConfiguration(_)
+        | Operation::GetAccountPublicAccessBlock(_)
+        | Operation::PutAccountPublicAccessBlock(_)
+        | Operation::DeleteAccountPublicAccessBlock(_)
         | Operation::ListTagsForResource(_)
         | Operation::ListenBucketNotification(_)
         | Operation::TagResource(_)

@@ -27,7 +27,7 @@ pub(crate) fn require_on_new_bucket(exchange: &Exchange, action: Action, name: &
 /// # Errors
 /// `AccessDenied`
 pub(crate) fn require_on_all_keys(exchange: &Exchange, action: Action, bucket: &BucketAccess) -> Result<(), S3Error> {
-    require_on_resource(exchange, action, AccessedResource::AllKeys(bucket))
+    require_on_resource(exchange, action, AccessedResource::Keys { bucket, prefix: "" })
 }
 
 /// Looks up the bucket that a copy reads from, and requires the right to read the source. As with [`DecidedWhenFound`],

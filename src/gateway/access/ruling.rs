@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use cairn_catalog::command::{AclChange, CheckedObject, TagsChange};
 use cairn_catalog::rows::{VersionRow, VersioningMode};
-use cairn_model::buckets::Bucket;
+use cairn_model::buckets::{Bucket, is_private_replica};
 use cairn_model::kms::KeyId;
 use cairn_policy::{
     AccessedResource, Acl, Action, Allowed, BucketAccess, ConditionKey, Decision, Denied, ObjectState, Principal,
@@ -14,7 +14,7 @@ use cairn_policy::{
 };
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
-use cairn_types::s3::{Grant, Grantee, Group, Permission};
+use cairn_types::s3::{Grant, Group, Permission};
 use cairn_types::{CanonicalId, VersionOrder};
 
 use super::conditions::ConditionValues;
@@ -45,14 +45,6 @@ pub(super) struct ObjectAccess {
     stored_acl: Option<Bytes>,
     is_private_replica: bool,
     tags: Vec<(String, String)>,
-}
-
-/// Returns whether `version` had a private ACL, and lost that ACL because replication gave it another owner. Such a
-/// replica must not inherit a public ACL from its bucket.
-pub(crate) fn is_private_replica(version: &VersionRow) -> bool {
-    let original = version.replica.as_ref().and_then(|replica| replica.owner.as_ref()?.acl.clone());
-    let is_open = |acl: Acl| acl.grants(&Grantee::Group(Group::AllUsers), Permission::Read);
-    original.is_some_and(|acl| !Acl::decode(acl).is_ok_and(is_open))
 }
 
 impl TargetState {
@@ -117,8 +109,9 @@ impl TargetState {
     }
 
     /// Returns whether this is an object whose own ACL is OSS's `public-read-write`.
-    pub(super) fn is_open_for_writing(&self) -> bool {
-        matches!(self, Self::Object(ObjectAccess { acl: Some(acl), .. }) if acl.opens_objects(Permission::Write))
+    pub(super) fn is_open_for_writing(&self, bucket: &BucketAccess) -> bool {
+        let Self::Object(ObjectAccess { acl: Some(acl), owner, .. }) = self else { return false };
+        acl.opens_object_of(Permission::Write, owner, bucket)
     }
 
     fn for_policy(&self, bucket: &BucketAccess) -> ObjectState<'_> {
@@ -284,7 +277,7 @@ fn values_for_right<'a>(
 }
 
 /// Returns the values for policy conditions that come from the request and its caller.
-fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a str) -> ConditionValues<'a> {
+pub(super) fn values_of_request<'a>(exchange: &'a Exchange, action: Action, namespace: &'a str) -> ConditionValues<'a> {
     ConditionValues {
         action,
         request: &exchange.facts,

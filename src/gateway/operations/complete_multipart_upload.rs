@@ -11,7 +11,7 @@ use cairn_model::encryption::{NewEncryption, check_same_encryption, shown_encryp
 use cairn_model::log_and_convert;
 use cairn_objects::limits::COMPLETE_TRIES_MAX;
 use cairn_objects::{CompleteParts, ListedUploadPart, ObjectError, UploadParts};
-use cairn_policy::Action;
+use cairn_policy::{AclEdit, Action};
 use cairn_s3::acl::RequestedAcl;
 use cairn_s3::lifecycle::RemovalNotice;
 use cairn_s3::limits::PART_BYTES_MIN;
@@ -28,6 +28,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::acl::ResolvedAcl;
+use crate::steps::acl_rights::SharedObject;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption};
 use crate::steps::callback::{Uploaded, call_back};
 use crate::steps::encryption::{require_use_of_stored_key, upload_key};
@@ -44,8 +45,8 @@ impl Serve for CompleteMultipartUpload {
         let upload = Right::on_upload(Action::PutObject, &self.key, Some(self.upload_id));
         // The upload may overwrite an existing object, and a policy may forbid that because of that object's tags.
         let replace = Right::on_object(Action::PutObject, &self.key, None);
-        let set_acl =
-            (self.acl != RequestedAcl::Unspecified).then(|| Right::on_new_object(Action::PutObjectAcl, &self.key));
+        let set_acl = matches!(self.acl, RequestedAcl::Oss(named) if named.is_public())
+            .then(|| Right::on_new_object(Action::PutObjectAcl, &self.key));
         DecidedBeforeServing {
             bucket: self.bucket.clone(),
             rights: [upload, replace]
@@ -235,6 +236,8 @@ async fn acl_to_publish(
     }
     require_format(exchange, GUARDS_FORMAT, "An ACL in CompleteMultipartUpload").await?;
     let acl = ResolvedAcl::of(exchange, &request.acl).await?.for_object(bucket.access(), &upload.meta.owner)?;
+    let object = SharedObject { bucket: bucket.access(), key: &request.key, meta: &upload.meta };
+    object.require(bucket.exchange(), AclEdit { old: None, new: acl.as_ref() })?;
     Ok(acl.map(|acl| acl.encode()))
 }
 

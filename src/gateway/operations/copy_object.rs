@@ -66,7 +66,8 @@ async fn copy_object(
     mut bucket: AuthorisedBucket,
     copy: &CopyObject,
 ) -> Result<CopyObjectOutput, S3Error> {
-    let protection = Protection::checked(exchange, &mut bucket, &copy.settings, SentChecksum::NoBody).await?;
+    let protection =
+        Protection::checked(exchange, &mut bucket, &copy.key, &copy.settings, SentChecksum::NoBody).await?;
     let mut source = authorise_copy_source(exchange, &copy.source, copy.expected_source_owner).await?;
     if copy.onto_itself == SelfCopy::Rewrites && source.id() == bucket.id() && copy.changes_nothing_in_same_bucket() {
         return Err(S3Error::with_message(
@@ -242,7 +243,7 @@ impl Attempt<'_> {
             }
             let view = bucket.view();
             let mut request = request.clone();
-            self.protection.apply_to(bucket, &mut request.meta)?;
+            self.protection.apply_to(bucket, &request.key, &mut request.meta)?;
             request.precondition = overwrite::condition(bucket, &request.key, guard, &request.precondition);
             bucket.prepare_condition(&request.key, &request.precondition).await?;
             bucket.objects().replace_metadata(&view, request).await.map_err(|error| match CallFailure::from(error) {

@@ -5,12 +5,13 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketSettings, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, record_configuration};
 use cairn_model::buckets::Freshness;
-use cairn_policy::{Action, BucketAccess, BucketRef};
+use cairn_policy::{Acl, Action, BucketAccess, BucketRef};
 use cairn_replication::site::AcceptedSources;
 use cairn_s3::acl::RequestedAcl;
 use cairn_s3::operation::{BucketConfiguration, CreateBucket, CreateBucketConfiguration, CreateBucketOutput};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::record::Record;
 use cairn_types::s3::{ObjectOwnership, StorageClass};
 use cairn_types::{BucketId, BucketName};
 
@@ -31,7 +32,6 @@ impl Serve for CreateBucket {
     fn access(&self) -> OnNewBucket {
         let wanted = [
             (true, Action::CreateBucket),
-            (self.acl != RequestedAcl::Unspecified, Action::PutBucketAcl),
             (self.object_ownership.is_some(), Action::PutBucketOwnershipControls),
             (self.object_lock, Action::PutBucketObjectLockConfiguration),
             (self.object_lock, Action::PutBucketVersioning),
@@ -69,7 +69,7 @@ pub(crate) async fn create_bucket(
     }
     let acl = ResolvedAcl::of(exchange, &request.acl).await?;
     acl.require_format_of_copy(exchange, &exchange.writer()).await?;
-    let new = new_bucket(exchange, &request, &acl, &configuration)?;
+    let new = new_bucket(exchange, &request, &acl, &configuration).await?;
     let session = exchange.gateway.objects().session();
     match cairn_metadata::create_bucket(session, new, exchange.deadline).await {
         Ok(_) => {}
@@ -100,7 +100,7 @@ async fn create_again(
     if request.resets_acl() { reset_acl(exchange, request, acl).await } else { Ok(()) }
 }
 
-fn new_bucket(
+async fn new_bucket(
     exchange: &Exchange,
     request: &CreateBucket,
     acl: &ResolvedAcl,
@@ -109,9 +109,15 @@ fn new_bucket(
     let ownership = request.object_ownership.unwrap_or(ObjectOwnership::ObjectWriter);
     let (owner, _) = exchange.require_account()?;
     let names = BucketRef { namespace: exchange.namespace.as_str(), name: &request.bucket };
-    let access = BucketAccess { ownership, ..BucketAccess::private(names, owner.clone()) };
+    let public_access_block = exchange.gateway.model().accounts().find(owner).await?.public_access_block();
+    let access = BucketAccess { ownership, public_access_block, ..BucketAccess::private(names, owner.clone()) };
     if !acl.is_accepted_by(&access) {
         return Err(S3ErrorCode::InvalidBucketAclWithObjectOwnership.into());
+    }
+    let compartment = exchange.caller.identity().map(|identity| identity.default_compartment().to_owned());
+    let acl = acl.for_bucket(exchange, &BucketAccess { compartment, ..access })?;
+    if acl.as_ref().is_some_and(|acl| acl.grants_others(owner)) {
+        require_on_new_bucket(exchange, Action::PutBucketAcl, &request.bucket)?;
     }
     let settings = BucketSettings {
         ownership,
@@ -119,7 +125,7 @@ fn new_bucket(
         versioning: if request.object_lock { VersioningMode::Enabled } else { VersioningMode::Off },
         object_lock: request.object_lock,
         default_class: configuration.default_class,
-        acl: acl.for_bucket(&access)?,
+        acl: acl.as_ref().map(Acl::encode),
         ..BucketSettings::default()
     };
     Ok(NewBucket {
@@ -189,8 +195,13 @@ async fn refuse_missing_guards(
 async fn reset_acl(exchange: &Exchange, request: &CreateBucket, new_acl: &ResolvedAcl) -> Result<(), S3Error> {
     let mut bucket = own_bucket(exchange, &request.bucket).await?;
     let change_acl = Right::on_bucket(Action::PutBucketAcl);
-    if request.acl == RequestedAcl::Unspecified && !bucket.may(change_acl.clone()).await? {
-        return Ok(());
+    if !bucket.may(change_acl.clone()).await? {
+        let access = bucket.access();
+        let shares = |acl: Option<&Acl>| acl.is_some_and(|acl| acl.grants_others(&access.owner));
+        let stays_private = !shares(access.acl.as_ref()) && !shares(new_acl.for_bucket(exchange, access)?.as_ref());
+        if request.acl == RequestedAcl::Unspecified || stays_private {
+            return Ok(());
+        }
     }
     bucket.require(vec![change_acl]).await?;
     retry_on_change!(bucket, async {

@@ -58,12 +58,12 @@ async fn begin(
     create: &CreateMultipartUpload,
 ) -> Result<(UploadId, Option<Encryption>), S3Error> {
     overwrite::check_early(bucket, &create.key, create.settings.overwrite).await?;
-    let protection = Protection::checked(exchange, bucket, &create.settings, SentChecksum::NoBody).await?;
+    let protection = Protection::checked(exchange, bucket, &create.key, &create.settings, SentChecksum::NoBody).await?;
     let encryption = new_encryption(exchange, bucket, &create.settings.encryption).await?.map(|new| new.row);
     let upload = new_upload(bucket, create, &protection.writer, encryption);
     let upload_id = retry_on_change!(bucket, |view| async {
         let mut upload = upload.clone();
-        protection.apply_to(bucket, &mut upload.meta)?;
+        protection.apply_to(bucket, &create.key, &mut upload.meta)?;
         upload.origin = Some(origin_of(exchange, create, &upload.meta));
         exchange.gateway.objects().create_upload(&view, upload).await.map_err(CallFailure::from)
     })?;

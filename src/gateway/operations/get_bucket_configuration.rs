@@ -4,7 +4,7 @@ use cairn_model::buckets::{Bucket, Freshness};
 use cairn_s3::S3Error;
 use cairn_s3::operation::{BucketConfiguration, GetBucketConfiguration, UnsetAnswer};
 use cairn_s3::response::Response;
-use http::StatusCode;
+use http::{HeaderName, HeaderValue, StatusCode};
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
@@ -33,13 +33,33 @@ impl Serve for GetBucketConfiguration {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        if let Some(response) = response(exchange, bucket.configuration(), &self).await? {
-            return Ok(response.into());
-        }
-        match self.answer_when_unset() {
-            UnsetAnswer::Document(document) => Ok(Response::xml(StatusCode::OK, document).into()),
+        let unset = || match self.answer_when_unset() {
+            UnsetAnswer::Document(document) => Ok(Response::xml(StatusCode::OK, document)),
             UnsetAnswer::Error(error) => Err(error),
+        };
+        let mut answer = response(exchange, bucket.configuration(), &self).await?.map_or_else(unset, Ok);
+        if self.kind == BucketConfiguration::PublicAccessBlock {
+            answer = with_account_block(answer, bucket.configuration());
         }
+        answer.map(Reply::from)
+    }
+}
+
+/// Names the switches of the account's public access block in a header, for the console. The document itself is only
+/// the bucket's own block, as on AWS.
+fn with_account_block(answer: Result<Response, S3Error>, bucket: &Bucket) -> Result<Response, S3Error> {
+    const HEADER: HeaderName = HeaderName::from_static("x-cairn-account-block");
+    let names = bucket.account().public_access_block().names();
+    if names.is_empty() {
+        return answer;
+    }
+    let value = HeaderValue::try_from(names.join(",")).expect("the names are ASCII");
+    match answer {
+        Ok(mut response) => {
+            response.head.headers.insert(HEADER, value);
+            Ok(response)
+        }
+        Err(error) => Err(error.header(HEADER, value)),
     }
 }
 
@@ -66,7 +86,7 @@ async fn response(
         BucketConfiguration::Notification => notification::response(bucket)?,
         BucketConfiguration::OwnershipControls => ownership::response(bucket)?,
         BucketConfiguration::Style => Some(style::response(bucket, get.id.as_deref())?),
-        BucketConfiguration::Policy => policy::response(bucket),
+        BucketConfiguration::Policy => policy::response(exchange, bucket).await?,
         BucketConfiguration::PolicyStatus => policy::status_response(bucket),
         BucketConfiguration::Replication => replication_state::rules(exchange, bucket, get).await?,
         BucketConfiguration::ReplicationLocation => Some(replication_state::locations(exchange).await?),

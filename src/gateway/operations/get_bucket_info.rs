@@ -39,7 +39,7 @@ impl Serve for GetBucketInfo {
             },
             endpoint: exchange.endpoint()?,
             owner: Owners::one(exchange, &bucket.access.owner).await,
-            acl: bucket.access.inherited_acl(),
+            acl: bucket.access.exposure(),
             versioning: match bucket.settings.versioning {
                 VersioningMode::Off => None,
                 VersioningMode::Suspended => Some("Suspended"),

@@ -1,5 +1,6 @@
 //! `GET /bucket/key?acl`: shows a version's owner and grants.
 
+use cairn_model::buckets::inherited_grants;
 use cairn_policy::{Acl, AclTarget, Action};
 use cairn_s3::operation::{GetObjectAcl, GetObjectAclOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -41,7 +42,8 @@ impl Serve for GetObjectAcl {
                 None if is_private_replica(found.version()) => Some(OssAcl::Private),
                 None => Some(OssAcl::Default),
             };
-            self.form.show(acl_output(exchange, &meta.owner, stored.as_ref()).await, word)?
+            let grants = stored.or_else(|| inherited_grants(access, found.version()));
+            self.form.show(acl_output(exchange, &meta.owner, grants.as_ref()).await, word)?
         } else {
             self.form.show(acl_output(exchange, &access.owner, None).await, Some(OssAcl::Default))?
         };

@@ -10,18 +10,19 @@ use cairn_http_server::http1::{BodyCut, ResponseBody};
 use cairn_metadata::MetadataError;
 use cairn_model::buckets::Freshness;
 use cairn_objects::BucketRefusal;
-use cairn_policy::Action;
+use cairn_policy::{Action, Setting};
 use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
+use cairn_s3::auth::{Claim, ClaimContext, Service};
 use cairn_s3::operation::{ListenBucketNotification, ListenBucketNotificationOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
 use futures::{StreamExt, stream};
 use tokio::sync::mpsc;
 
 use super::Serve;
-use crate::access::{Access, AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
+use crate::access::{Access, AuthorisedBucket, DecidedBeforeServing, NewSetting, Right, ServedIn, retry_on_change};
 use crate::limits::WATCH_CHECK_PAUSE;
-use crate::request::{Body, CallFailure, Caller, ConditionSource, Exchange, Reply, catalog_failed};
+use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, catalog_failed};
 use crate::steps::format::require_format;
 
 impl Serve for ListenBucketNotification {
@@ -46,6 +47,7 @@ impl Serve for ListenBucketNotification {
         require_format(exchange, EVENTS_FORMAT, "ListenBucketNotification").await?;
         let gateway = &exchange.gateway;
         let lines = retry_on_change!(bucket, async {
+            require_for_watch(exchange, bucket, &self)?;
             gateway.watches().join(bucket.configuration(), self.filter.clone()).await.map_err(failure)
         })?;
         // The first line takes the head through proxies, and so tells the client that the watch has begun.
@@ -57,6 +59,14 @@ impl Serve for ListenBucketNotification {
         let rest = rest.take_until(async move { gateway.until_stopping().await });
         Ok(Reply::from(ListenBucketNotificationOutput).with_body(ResponseBody::Unbounded(Box::pin(first.chain(rest)))))
     }
+}
+
+fn require_for_watch(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    request: &ListenBucketNotification,
+) -> Result<(), S3Error> {
+    NewSetting::on_prefix(bucket.access(), request.filter.fixed_prefix()).require(exchange, Setting::Events)
 }
 
 fn failure(error: WatchError) -> CallFailure {
@@ -96,11 +106,18 @@ impl Watching {
     /// Decides the access again, because the request can outlast its credentials and its right.
     async fn check_right(&mut self) -> Result<(), S3Error> {
         let exchange = &mut self.exchange;
-        if let Some(identity) = exchange.caller.identity() {
-            exchange.caller = Caller::Authenticated(Arc::new(exchange.gateway.identities().confirm(identity).await?));
+        let now = exchange.gateway.context().clock.wall();
+        Arc::make_mut(&mut exchange.facts).now = now;
+        if exchange.is_presigned() {
+            // The parser refuses a URL that has expired.
+            let settings = exchange.gateway.settings();
+            let context = ClaimContext { service: Service::S3, addressing: &settings.addressing, now };
+            Claim::parse(&exchange.facts.head(), &settings.auth, &context)?;
         }
+        exchange.renew_caller(None).await?;
         exchange.began = exchange.gateway.buckets().moment();
         exchange.renew_deadline();
-        self.request.access().authorise(exchange, None).await.map(drop)
+        let bucket = self.request.access().authorise(exchange, None).await?;
+        require_for_watch(exchange, &bucket, &self.request)
     }
 }

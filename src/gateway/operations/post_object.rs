@@ -27,6 +27,7 @@ pub(crate) async fn serve_post(
     file: PostedFile<'_>,
 ) -> Result<Answer, S3Error> {
     let PostedFile { mut put, success, bytes } = file;
+    exchange.gateway.settings().acl_sharing.filter(&mut put.settings.acl);
     let mut bucket = put.access().authorise(exchange, expected_owner).await?;
     let is_charged = bucket.is_charged();
     let bucket_url = exchange.url()?;

@@ -24,6 +24,9 @@ pub(crate) async fn serve_preflight(
     let name = QualifiedName { namespace, name: request.bucket };
     let found = gateway.buckets().find(&name, gateway.buckets().moment(), deadline).await;
     let bucket = found.map_err(|error| catalog_failed(&error))?;
+    if let Some(bucket) = &bucket {
+        bucket.account().require_open()?;
+    }
     let default_origins = &gateway.settings().default_origins;
     if !default_origins.is_empty() && !bucket.as_ref().is_some_and(|bucket| bucket.has_cors_rules()) {
         return Ok(default_origins.preflight(&request.asked)?.into());

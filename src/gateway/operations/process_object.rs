@@ -1,8 +1,10 @@
 //! `POST /bucket/key?x-oss-process`: processes a picture, and stores the result as a PUT would.
 
+use cairn_bucket_logs::OperationLabel;
 use cairn_catalog::query::BodyRange;
 use cairn_images::SaveAs;
-use cairn_s3::operation::{ProcessObject, ProcessObjectOutput};
+use cairn_model::buckets::QualifiedName;
+use cairn_s3::operation::{ProcessObject, ProcessObjectOutput, PutObject};
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::Serve;
@@ -36,7 +38,8 @@ impl Serve for ProcessObject {
         let source = bucket.find_object(&self.source.key, self.source.version_id.clone(), BodyRange::From(0)).await?;
         let (process, save_as) = SaveAs::split(self.instruction(body.document())?).map_err(image_refusal)?;
         let mut put = self.into_put(save_as.bucket.clone(), save_as.key.clone());
-        let mut target = put.access().authorise(exchange, None).await?;
+        let target = put.access().authorise(exchange, None).await;
+        let mut target = target.inspect_err(|error| log_refused_target(exchange, &put, error))?;
 
         let source = unlocked(exchange, source, None).await?;
         let job = ImageJob::prepare(exchange, bucket, process, &source).await?;
@@ -45,7 +48,17 @@ impl Serve for ProcessObject {
         put.headers.content_type = Some(content_type.into());
         let mut exchange = exchange.clone();
         exchange.renew_deadline();
-        let version_id = Box::pin(store(&exchange, &mut target, put, Payload::of_bytes(file))).await?.version_id;
+        let line = exchange.begin_line(target.configuration(), OperationLabel::IndirectPut, &save_as.key);
+        let stored = Box::pin(store(&exchange, &mut target, put, Payload::of_bytes(file))).await;
+        line.end(target.configuration(), stored.as_ref().map(|_| Some(size)));
+        let version_id = stored?.version_id;
         Ok(source.reply(ProcessObjectOutput { bucket: save_as.bucket, key: save_as.key, size, version_id }))
+    }
+}
+
+fn log_refused_target(exchange: &Exchange, put: &PutObject, error: &S3Error) {
+    let name = QualifiedName { namespace: exchange.namespace.clone(), name: put.bucket.clone() };
+    if let Some(bucket) = exchange.gateway.buckets().cached(&name) {
+        exchange.begin_line(&bucket, OperationLabel::IndirectPut, &put.key).end(&bucket, Err(error));
     }
 }

@@ -11,8 +11,8 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
-    Change, actions, compartment, cors, default_class, inventory, lifecycle, logging, notification, ownership, policy,
-    replication, stored_only, style, website,
+    Change, actions, compartment, cors, default_class, given_rights, inventory, lifecycle, logging, notification,
+    ownership, policy, replication, stored_only, style, website,
 };
 use crate::steps::format::require_format;
 
@@ -39,7 +39,10 @@ impl Serve for PutBucketConfiguration {
         let document = body.document();
         self.checksums.verify(document)?;
         if self.kind == BucketConfiguration::Logging {
-            let flushed_log = retry_on_change!(bucket, Box::pin(logging::set(exchange, bucket, &self, document)))?;
+            let flushed_log = retry_on_change!(bucket, async {
+                Box::pin(given_rights::require(exchange, bucket, &self, document)).await?;
+                Box::pin(logging::set(exchange, bucket, &self, document)).await
+            })?;
             return Ok(
                 PutBucketConfigurationOutput { kind: self.kind, minimum_size: self.minimum_size, flushed_log }.into()
             );
@@ -64,6 +67,7 @@ async fn change_of(
     if put.kind == BucketConfiguration::Versioning {
         put.check_versioning(document)?;
     }
+    Box::pin(given_rights::require(exchange, bucket, put, document)).await?;
     // The simple kinds are only parsed. They are stored as normalised XML instead of the client's text.
     let store = |xml: String| Change::set(put.kind, xml.into());
     Ok(match put.kind {
@@ -96,7 +100,7 @@ async fn change_of(
             Change::of(put.kind, Configured::check(bucket.configuration(), put.kind, document)?)
         }
         BucketConfiguration::Replication => Box::pin(replication::change(exchange, bucket, document)).await?,
-        BucketConfiguration::Website => website::change(exchange, bucket.configuration(), put, document)?,
+        BucketConfiguration::Website => website::change(bucket.configuration(), put, document)?,
         kind => Change::of(kind, Configured::check(bucket.configuration(), kind, document)?),
     })
 }

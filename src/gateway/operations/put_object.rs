@@ -108,7 +108,7 @@ async fn store_version(
     payload: Payload<'_>,
 ) -> Result<Stored, S3Error> {
     let checksum = if payload.is_from_client() { SentChecksum::of(&put) } else { SentChecksum::NoBody };
-    let protection = Protection::checked(exchange, bucket, &put.settings, checksum).await?;
+    let protection = Protection::checked(exchange, bucket, &put.key, &put.settings, checksum).await?;
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     require_room(bucket, &put.key, NewBytes::Version(&put.precondition), payload.length()).await?;
     let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;

@@ -2,7 +2,7 @@
 
 use cairn_catalog::command::{AclChange, VersionChange};
 use cairn_objects::UpdateRequest;
-use cairn_policy::Action;
+use cairn_policy::{Acl, AclEdit, Action};
 use cairn_s3::acl::ReplacementAcl;
 use cairn_s3::operation::{ObjectTarget, PutObjectAcl, PutObjectAclOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -16,6 +16,7 @@ use crate::access::{
 use crate::limits::VERSION_TRIES_MAX;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange};
 use crate::steps::acl::ResolvedAcl;
+use crate::steps::acl_rights::SharedObject;
 
 const CHANGE_ACL: VersionActions = VersionActions { latest: Action::PutObjectAcl, by_id: Action::PutObjectVersionAcl };
 
@@ -56,8 +57,12 @@ async fn change_acl(
 ) -> Result<AdmittedReply<PutObjectAclOutput>, S3Error> {
     let found = bucket.find_stored(&object.key, object.version_id.as_ref()).await?;
     let version = found.version();
+    let old = version.meta.acl.clone().map(|acl| Acl::decode(acl).unwrap_or_default());
     let changed = retry_on_change!(bucket, |view| async {
-        let acl = acl.for_object(bucket.access(), &version.meta.owner)?.map(|acl| acl.encode());
+        let new = acl.for_object(bucket.access(), &version.meta.owner)?;
+        let shared = SharedObject { bucket: bucket.access(), key: &object.key, meta: &version.meta };
+        shared.require(bucket.exchange(), AclEdit { old: old.as_ref(), new: new.as_ref() })?;
+        let acl = new.as_ref().map(Acl::encode);
         // Target exactly the version that passed the access check, so that a newer one cannot be changed by mistake.
         let update = UpdateRequest {
             key: object.key.clone(),

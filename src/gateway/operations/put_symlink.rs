@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_catalog::format::OBJECT_KINDS_FORMAT;
 use cairn_model::buckets::Freshness;
 use cairn_objects::StageTarget;
-use cairn_policy::Action;
+use cairn_policy::Setting;
 use cairn_s3::checksum::Md5Digest;
 use cairn_s3::operation::{PutObjectOutput, PutSymlink};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -14,7 +14,7 @@ use futures::stream;
 
 use super::Serve;
 use super::put_object::{output, publish};
-use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, StagedBody};
 use crate::steps::encryption::{new_encryption, seal_for_object};
 use crate::steps::format::require_format;
@@ -48,11 +48,7 @@ impl Serve for PutSymlink {
 /// Checks that the caller may read `target`, and that the bucket accepts links. Without that right, a user could link
 /// an upload's key to a secret, and get the secret from an application that copies the upload or signs a URL for it.
 async fn check_link(bucket: &AuthorisedBucket, target: &ObjectKey) -> Result<(), S3Error> {
-    // The target can be in another shard, so the write must not rely on the target's attributes.
-    let may_read = bucket.clone().may(Right::on_object(Action::GetObject, target, None)).await?;
-    if !may_read {
-        return Err(S3Error::with_message(S3ErrorCode::AccessDenied, "A symlink needs the right to read its target."));
-    }
+    bucket.require_on_target(Setting::Symlink, target).await?;
     if bucket.configuration().settings.object_lock {
         let message = "A bucket with object lock takes no symlinks, because a lock on a link would not protect the \
                        target. Copy the target instead.";
@@ -68,7 +64,7 @@ async fn store_link(
 ) -> Result<PutObjectOutput, S3Error> {
     let PutSymlink { put, target } = link;
     Box::pin(check_link(bucket, &target)).await?;
-    let protection = Protection::checked(exchange, bucket, &put.settings, SentChecksum::NoBody).await?;
+    let protection = Protection::checked(exchange, bucket, &put.key, &put.settings, SentChecksum::NoBody).await?;
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     let place = StageTarget {
         account: bucket.caller_account(),

@@ -1,6 +1,7 @@
 //! `PUT /bucket/key?renameObject`: moves an object to another key in one step, so every reader finds the
 //! object under exactly one of the two keys.
 
+use cairn_bucket_logs::OperationLabel;
 use cairn_catalog::command::{ETagCondition, HttpConditions};
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::{ObjectMeta, VersionRow, VersioningMode};
@@ -8,7 +9,7 @@ use cairn_imports::through::IfMissing;
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::NewEncryption;
 use cairn_objects::{RenameRequest, Staged};
-use cairn_policy::{Acl, Action};
+use cairn_policy::{Acl, Action, Setting};
 use cairn_s3::condition::{ReadConditions, RenamePreconditions};
 use cairn_s3::operation::{RenameObject, RenameObjectOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -21,6 +22,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, sto
 use crate::renames::{RenameKeys, RenameToken};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::{acl_headers, acl_of_private_replica};
+use crate::steps::acl_rights::SharedObject;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption, stage_encrypted_copy};
 use crate::steps::preconditions::etag_condition;
 
@@ -63,11 +65,13 @@ impl Serve for RenameObject {
             lock: None,
             acl: None,
         };
+        let line = exchange.begin_line(bucket.configuration(), OperationLabel::IndirectDelete, &request.source);
         let version = match self.client_token {
-            Some(token) => rename_once(exchange, bucket, request, token).await?,
-            None => rename(exchange, bucket, &request).await?,
+            Some(token) => rename_once(exchange, bucket, request, token).await,
+            None => rename(exchange, bucket, &request).await,
         };
-        Ok(RenameObjectOutput { version_id: bucket.shown_id(version) }.into())
+        line.end(bucket.configuration(), version.as_ref().map(|_| None));
+        Ok(RenameObjectOutput { version_id: bucket.shown_id(version?) }.into())
     }
 }
 
@@ -181,6 +185,7 @@ async fn encrypted_copy(
         return Err(CallFailure::VersionChanged);
     }
     let staged = stage_encrypted_copy(bucket, &request.key, &readable, &encryption).await?;
+    bucket.confirm_caller().await?;
     // The ETag of a symlink stands for its target's key, not for its empty body.
     let staged =
         if source.meta.symlink_target.is_some() { staged.with_etag(source.facts.etag.clone()) } else { staged };
@@ -203,7 +208,11 @@ async fn check_kept_attributes(
         rights.push(Right::on_new_object(Action::PutObjectAcl, key));
     }
     headers.extend(storage_headers(meta));
-    bucket.check_as_if_sent(rights, meta, headers).await
+    bucket.check_as_if_sent(rights, meta, headers).await?;
+    if let Some(target) = &meta.symlink_target {
+        Box::pin(bucket.require_on_target(Setting::Symlink, target)).await?;
+    }
+    SharedObject { bucket: bucket.access(), key, meta }.require_for_kept(bucket.exchange())
 }
 
 fn source_conditions(wanted: ReadConditions) -> Result<HttpConditions, S3Error> {

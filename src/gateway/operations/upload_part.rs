@@ -48,6 +48,7 @@ impl Serve for UploadPart {
         require_room(bucket, &self.key, new, payload.length()).await?;
         let StagedBody { staged, checksum } =
             payload.stage(exchange, bucket.pin(), &self.key, upload.meta.class, seal, checks).await?;
+        bucket.confirm_caller().await?;
         let part = PutPart { key: self.key, upload: self.upload_id, number: self.part_number.get(), checksum };
         retry_on_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
 

@@ -74,6 +74,7 @@ async fn copy_part(
         seal,
     };
     let staged = objects.stage_copy(target, &source, bytes).await.map_err(CallFailure::from)?;
+    bucket.confirm_caller().await?;
     let part = PutPart { key: copy.key, upload: copy.upload_id, number: copy.part_number.get(), checksum: None };
     let published = retry_on_change!(bucket, |view| objects.put_part(&view, part.clone(), &staged))?;
 

@@ -15,6 +15,7 @@ use cairn_types::CanonicalId;
 use cairn_types::record::Record;
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, OssAcl, Permission};
 
+use super::acl_rights::require_for_bucket;
 use super::format::require_format;
 use crate::access::{AuthorisedBucket, is_private_replica};
 use crate::request::{AccountIdentifier, Exchange, Owners, find_account};
@@ -36,6 +37,7 @@ impl ResolvedAcl {
     /// `InvalidArgument` for an unknown account id; `UnresolvableGrantByEmailAddress`; `AccessDenied` if a user from
     /// MinIO shares in another way.
     pub(crate) async fn of(exchange: &Exchange, requested: &RequestedAcl) -> Result<Self, S3Error> {
+        exchange.gateway.settings().acl_sharing.check(requested)?;
         let acl =
             match requested {
                 RequestedAcl::Unspecified => Self::Nothing,
@@ -57,7 +59,7 @@ impl ResolvedAcl {
     /// # Errors
     /// As [`ResolvedAcl::of`].
     pub(crate) async fn of_change(exchange: &Exchange, change: ReplacementAcl) -> Result<Self, S3Error> {
-        let acl = match change {
+        let acl = match exchange.gateway.settings().acl_sharing.filter_change(change)? {
             ReplacementAcl::Oss(named) => Self::Oss(named),
             ReplacementAcl::Canned(canned) => Self::Canned(canned),
             ReplacementAcl::Grants(grants) => Self::Grants(resolve_grants(exchange, &grants).await?),
@@ -129,16 +131,7 @@ impl ResolvedAcl {
         self.as_new_acl().is_accepted(bucket.ownership, &bucket.owner)
     }
 
-    /// Checks that the bucket accepts this ACL on a new object of `writer`.
-    ///
-    /// # Errors
-    /// As [`ResolvedAcl::apply_to`].
-    pub(crate) fn check(&self, bucket: &BucketAccess, writer: &CanonicalId) -> Result<(), S3Error> {
-        let owner = self.object_owner(bucket, writer);
-        self.for_object(bucket, owner).map(drop)
-    }
-
-    /// Sets the owner and the ACL in the metadata of a new object.
+    /// Sets the owner and the ACL in the metadata of a new object, and returns that ACL.
     ///
     /// # Errors
     /// `AccessControlListNotSupported` if the bucket has ACLs disabled; `AccessDenied` if the ACL is public and the
@@ -148,12 +141,13 @@ impl ResolvedAcl {
         bucket: &BucketAccess,
         writer: &CanonicalId,
         meta: &mut ObjectMeta,
-    ) -> Result<(), S3Error> {
+    ) -> Result<Option<Acl>, S3Error> {
         let owner = self.object_owner(bucket, writer);
         meta.owner = owner.clone();
         meta.uploader = (owner != writer).then(|| writer.clone());
-        meta.acl = self.for_object(bucket, owner)?.map(|acl| acl.encode());
-        Ok(())
+        let acl = self.for_object(bucket, owner)?;
+        meta.acl = acl.as_ref().map(Acl::encode);
+        Ok(acl)
     }
 
     /// Returns the ACL to store with an object of `owner`; `None` if the request has none.
@@ -167,23 +161,23 @@ impl ResolvedAcl {
         self.acl_to_store(bucket, AclTarget::Object { owner, bucket_owner: &bucket.owner }, owner)
     }
 
-    /// Returns the ACL to store with a bucket, encoded.
+    /// Returns the ACL to store with a bucket. Checks that the caller has the rights that it gives away.
     ///
     /// # Errors
     /// As [`ResolvedAcl::for_object`].
-    pub(crate) fn for_bucket(&self, bucket: &BucketAccess) -> Result<Option<Bytes>, S3Error> {
+    pub(crate) fn for_bucket(&self, exchange: &Exchange, bucket: &BucketAccess) -> Result<Option<Acl>, S3Error> {
         if !self.is_accepted_by(bucket) {
             return Err(S3ErrorCode::AccessControlListNotSupported.into());
         }
         let acl = self.acl_to_store(bucket, AclTarget::Bucket { owner: &bucket.owner }, &bucket.owner)?;
-        Ok(acl.map(|acl| acl.encode()))
+        require_for_bucket(exchange, bucket, acl.as_ref())?;
+        Ok(acl)
     }
 
-    /// Like [`ResolvedAcl::for_bucket`], but checks the caller's right to add a public grant of OSS.
+    /// Like [`ResolvedAcl::for_bucket`], but also checks the caller's right to open the objects that exist.
     pub(crate) fn for_existing_bucket(&self, bucket: &AuthorisedBucket) -> Result<Option<Bytes>, S3Error> {
         let access = bucket.access();
-        let encoded = self.for_bucket(access)?;
-        let new = self.acl_to_store(access, AclTarget::Bucket { owner: &access.owner }, &access.owner)?;
+        let new = self.for_bucket(bucket.exchange(), access)?;
         let is_added = |permission| {
             new.as_ref().is_some_and(|acl| acl.opens_objects(permission))
                 && !access.acl.as_ref().is_some_and(|acl| acl.opens_objects(permission))
@@ -192,7 +186,7 @@ impl ResolvedAcl {
             let message = "A public ACL of OSS opens the bucket's objects, so it also needs s3:PutBucketPolicy.";
             return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
         }
-        Ok(encoded)
+        Ok(new.as_ref().map(Acl::encode))
     }
 
     fn acl_to_store(

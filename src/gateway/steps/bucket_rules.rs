@@ -4,6 +4,8 @@
 //! Every operation that creates a version calls [`admit`] in each attempt to publish it, with no `await` before it
 //! takes the bucket's view. The shard refuses a view that is outdated. So a version meets the rules as they stand when
 //! it is published. `tests/clients/test_guards.py` tries this for each such operation.
+//!
+//! An operation that stores bytes first calls `confirm_caller` afterwards, because its caller can have lost its rights.
 
 use cairn_catalog::format::GUARDS_FORMAT;
 use cairn_catalog::rows::{Encryption, ObjectLock, ObjectMeta};

@@ -27,7 +27,13 @@ pub(crate) async fn keep_settings(
     let stored = &found.version().meta;
     let (mut copy, mut kept) = (copy.clone(), stored.clone());
     let names_acl = copy.settings.acl != RequestedAcl::Unspecified || exchange.facts.head().removes_acl();
-    let writer = bucket.counted_writer(&exchange.writer()).clone();
+    let is_older = copy.source.version_id.is_some() && !found.is_latest();
+    let stored_acl = stored.acl.clone().and_then(|acl| Acl::decode(acl).ok()).filter(|_| !is_older);
+    // An object that everybody may write stays with the bucket's account, whichever right admits this caller.
+    let access = bucket.access();
+    let is_open = stored_acl.as_ref().is_some_and(|acl| acl.opens_object_of(Permission::Write, &stored.owner, access));
+    let keeps_open = is_open && !names_acl && access.ownership.has_acls();
+    let writer = if keeps_open { access.owner.clone() } else { bucket.counted_writer(&exchange.writer()).clone() };
     kept.owner = ResolvedAcl::Nothing.object_owner(bucket.access(), &writer).clone();
     let acl = if names_acl { None } else { kept_acl(bucket.access(), &copy, found, &kept.owner)? };
     kept.acl = acl.as_ref().map(Acl::encode);
@@ -52,10 +58,13 @@ pub(crate) async fn keep_settings(
     if let Some(location) = &kept.headers.website_redirect {
         settings.website_redirect = WebsiteRedirect::parse(&String::from_utf8_lossy(location)).ok();
     }
-    let mut protection = Protection::checked(exchange, bucket, settings, SentChecksum::NoBody).await?;
+    let mut protection = Protection::checked(exchange, bucket, &copy.key, settings, SentChecksum::NoBody).await?;
     if let Some(acl) = acl {
-        protection.acl = ResolvedAcl::Grants(acl).if_caller_may_share(exchange)?;
-        protection.acl.check(bucket.access(), &writer).map_err(explain)?;
+        // The ACL was made for this owner. A document names its owner, so no later check can arrive at another one.
+        protection.acl = ResolvedAcl::Document(kept.owner, acl).if_caller_may_share(exchange)?;
+        protection.writer = writer;
+        protection.replaced_acl = stored_acl;
+        protection.check_acl(bucket.exchange(), bucket.access(), &copy.key).map_err(explain)?;
     }
     Ok(Box::new((copy, protection)))
 }
@@ -76,6 +85,8 @@ fn kept_acl(
     }
     let Some(encoded) = stored.acl.clone() else { return Ok(acl_of_private_replica(found.version(), owner)) };
     let Ok(acl) = Acl::decode(encoded) else { return Err(S3ErrorCode::AccessDenied.into()) };
+    // A grant of writing has no effect on an object of another account. A change of the owner must not wake it.
+    let acl = if stored.owner == bucket.owner { acl } else { acl.without_open_writing() };
     let is_older = copy.source.version_id.is_some() && !found.is_latest();
     if !is_older && stored.owner == *owner {
         return Ok(Some(acl));

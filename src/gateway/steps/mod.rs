@@ -1,6 +1,8 @@
 //! Steps that several operations share. An operation calls them; they call no operation.
 
 pub(crate) mod acl;
+pub(crate) mod acl_rights;
+pub(crate) mod acl_sharing;
 pub(crate) mod bucket_configuration;
 pub(crate) mod bucket_rules;
 pub(crate) mod callback;

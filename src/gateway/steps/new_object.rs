@@ -5,9 +5,8 @@ use cairn_catalog::reply::Published;
 use cairn_catalog::rows::{ObjectLock, ObjectMeta, VersionRow};
 use cairn_model::buckets::Bucket;
 use cairn_objects::{BucketView, PutRequest, Staged};
-use cairn_policy::Action;
+use cairn_policy::{Acl, AclEdit, Action, BucketAccess};
 use cairn_s3::S3Error;
-use cairn_s3::acl::RequestedAcl;
 use cairn_s3::archive::controls_unpacking;
 use cairn_s3::header::UserMetadata;
 use cairn_s3::lock::{LegalHold, RequestedLock, check_retention_date};
@@ -18,13 +17,14 @@ use cairn_types::s3::{StandardHeaders, StorageClass};
 use cairn_types::{CanonicalId, ObjectKey, UnixMillis};
 
 use super::acl::ResolvedAcl;
+use super::acl_rights::SharedObject;
 use super::bucket_rules::admit;
 use super::overwrite;
 use crate::access::{AuthorisedBucket, Right, retry_on_change};
 use crate::request::{CallFailure, Exchange, object_lock_off, unreadable_default};
 
-/// Returns the rights that a new object needs. The first is always `write`. Tags, an ACL, a retention and a legal hold
-/// each add one right if the request sets them.
+/// Returns the rights that a new object needs. The first is always `write`. Tags, a retention and a legal hold each add
+/// one right if the request sets them. [`Protection`] checks the rights for an ACL.
 pub(crate) fn rights_of_new_object(
     write: Right,
     key: &ObjectKey,
@@ -34,9 +34,8 @@ pub(crate) fn rights_of_new_object(
     let RequestedLock { retention, legal_hold } = settings.lock;
     let wanted = [
         (has_tags, Action::PutObjectTagging),
-        (settings.acl != RequestedAcl::Unspecified, Action::PutObjectAcl),
         (retention.is_some(), Action::PutObjectRetention),
-        (legal_hold.is_some(), Action::PutObjectLegalHold),
+        (legal_hold == Some(LegalHold::On), Action::PutObjectLegalHold),
     ];
     let more =
         wanted.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, action)| Right::on_new_object(action, key));
@@ -112,6 +111,8 @@ impl SentChecksum {
 pub(crate) struct Protection {
     pub(crate) writer: CanonicalId,
     pub(super) acl: ResolvedAcl,
+    /// The ACL of the object that an update replaces. Grants that stay give nothing away.
+    pub(super) replaced_acl: Option<Acl>,
     lock: NewLock,
     overwrite: Overwrite,
 }
@@ -121,6 +122,7 @@ impl Protection {
     pub(crate) async fn checked(
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
+        key: &ObjectKey,
         settings: &ObjectSettings,
         checksum: SentChecksum,
     ) -> Result<Self, S3Error> {
@@ -128,8 +130,26 @@ impl Protection {
         bucket.check_configuration(|bucket| lock.check(bucket)).await?;
         let writer = exchange.writer();
         let acl = ResolvedAcl::of(exchange, &settings.acl).await?;
-        bucket.check_configuration(|bucket| acl.check(&bucket.access, &writer)).await?;
-        Ok(Self { writer, acl, lock, overwrite: settings.overwrite })
+        let protection = Self { writer, acl, replaced_acl: None, lock, overwrite: settings.overwrite };
+        bucket.check_configuration(|bucket| protection.check_acl(exchange, &bucket.access, key)).await?;
+        Ok(protection)
+    }
+
+    /// Checks the ACL before any bytes are stored for `key`.
+    pub(crate) fn check_acl(&self, exchange: &Exchange, bucket: &BucketAccess, key: &ObjectKey) -> Result<(), S3Error> {
+        if matches!(self.acl, ResolvedAcl::Nothing) {
+            return Ok(());
+        }
+        let mut meta = ObjectMeta::default();
+        let acl = self.acl.apply_to(bucket, &self.writer, &mut meta)?;
+        self.require_rights(exchange, SharedObject { bucket, key, meta: &meta }, acl.as_ref())
+    }
+
+    fn require_rights(&self, exchange: &Exchange, object: SharedObject<'_>, acl: Option<&Acl>) -> Result<(), S3Error> {
+        match &self.replaced_acl {
+            Some(old) => object.require(exchange, AclEdit { old: Some(old), new: acl }),
+            None => object.require_for_new(exchange, acl),
+        }
     }
 
     /// Makes staged bytes visible as a version with this protection. If the bucket's configuration has changed, repeats
@@ -140,6 +160,7 @@ impl Protection {
         request: &PutRequest,
         staged: &Staged,
     ) -> Result<Published, S3Error> {
+        bucket.confirm_caller().await?;
         retry_on_change!(bucket, |view| self.try_publish(bucket, &view, request, staged))
             .map_err(|error| overwrite::explain(error, self.overwrite))
     }
@@ -153,6 +174,7 @@ impl Protection {
         staged: &Staged,
         latest: Option<&VersionRow>,
     ) -> Result<Published, S3Error> {
+        bucket.confirm_caller().await?;
         retry_on_change!(bucket, async {
             bucket.rely_on_stored(&request.key, None, latest);
             match self.try_publish(bucket, &bucket.view(), request, staged).await {
@@ -171,7 +193,7 @@ impl Protection {
         staged: &Staged,
     ) -> Result<Published, CallFailure> {
         let mut request = request.clone();
-        self.apply_to(bucket, &mut request.meta)?;
+        self.apply_to(bucket, &request.key, &mut request.meta)?;
         request.precondition = overwrite::condition(bucket, &request.key, self.overwrite, &request.precondition);
         bucket.prepare_condition(&request.key, &request.precondition).await?;
         Ok(bucket.objects().put(view, request, staged).await?)
@@ -179,9 +201,15 @@ impl Protection {
 
     /// Sets the owner, the ACL and the lock in `meta`, and applies the bucket's rules for new versions. Call it for
     /// each attempt, because `bucket` may have changed.
-    pub(crate) fn apply_to(&self, bucket: &AuthorisedBucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
+    pub(crate) fn apply_to(
+        &self,
+        bucket: &AuthorisedBucket,
+        key: &ObjectKey,
+        meta: &mut ObjectMeta,
+    ) -> Result<(), S3Error> {
         self.lock.check(bucket.configuration())?;
-        self.acl.apply_to(bucket.access(), bucket.counted_writer(&self.writer), meta)?;
+        let acl = self.acl.apply_to(bucket.access(), bucket.counted_writer(&self.writer), meta)?;
+        self.require_rights(bucket.exchange(), SharedObject { bucket: bucket.access(), key, meta }, acl.as_ref())?;
         meta.lock = self.lock.requested();
         admit(bucket, meta)
     }

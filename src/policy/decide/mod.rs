@@ -69,6 +69,7 @@ use cairn_types::s3::Permission;
 use crate::Principal;
 use crate::action::{Action, ActionScope};
 use crate::document::Effect;
+use crate::setting::CommonDenies;
 use sides::{Evaluation, IdentitySide, ResourceSide};
 
 const IAM_CEILINGS: &[CeilingKind] = &[CeilingKind::Boundary, CeilingKind::Session];
@@ -130,6 +131,11 @@ fn by_sides(question: &Question<'_>, evaluation: &Evaluation<'_>) -> Decision {
 /// action explicitly, such as `s3:ReplicateObject`. `s3:*` is not enough.
 pub fn denies_trusted_source(question: &Question<'_>) -> bool {
     Evaluation::new(question).denies_trusted_source()
+}
+
+/// Returns whether a `Deny` could keep the caller from the action on some object of the resource, whatever its tags.
+pub(crate) fn may_be_denied(question: &Question<'_>, common: CommonDenies) -> bool {
+    Evaluation::new(question).may_be_denied(common)
 }
 
 /// The account that governs a resource: its rules decide who else may act on the resource.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use cairn_types::s3::{ObjectOwnership, PublicAccessBlock};
-use cairn_types::{BucketName, CanonicalId, ObjectKey};
+use cairn_types::{AccountId, BucketName, CanonicalId, ObjectKey};
 
 use crate::Principal;
 use crate::acl::Acl;
@@ -52,9 +52,14 @@ pub enum AccessedResource<'a> {
     /// A bucket that the request creates in the caller's account.
     NewBucket(BucketRef<'a>),
     Bucket(&'a BucketAccess),
-    /// All object keys of a bucket at once. An `Allow` counts only if it covers every key. A `Deny` counts if it could
+    /// All object keys with a prefix at once. An `Allow` counts only if it covers every key. A `Deny` counts if it could
     /// cover even one key.
-    AllKeys(&'a BucketAccess),
+    Keys {
+        bucket: &'a BucketAccess,
+        prefix: &'a str,
+    },
+    /// The same for all keys of the key service.
+    AllKmsKeys,
     /// An object key. The object does not have to exist.
     Object {
         bucket: &'a BucketAccess,
@@ -83,6 +88,8 @@ pub struct BucketAccess {
     /// `None` means the root compartment.
     pub compartment: Option<String>,
     pub owner: CanonicalId,
+    /// The 12-digit id of the owner, if it was looked up.
+    pub owner_number: Option<AccountId>,
     pub policy: Option<Arc<BucketPolicy>>,
     /// The bucket's ACL. `None` means that the bucket is private to its owner.
     pub acl: Option<Acl>,
@@ -91,6 +98,7 @@ pub struct BucketAccess {
     pub has_ownership_rule: bool,
     /// The tags of the bucket, for the condition key `oss:BucketTag`.
     pub tags: Vec<(String, String)>,
+    /// The union of the bucket's block and the block of its account.
     pub public_access_block: PublicAccessBlock,
 }
 
@@ -128,6 +136,7 @@ impl BucketAccess {
             name: bucket.name.clone(),
             compartment: None,
             owner,
+            owner_number: None,
             policy: None,
             acl: None,
             ownership: ObjectOwnership::default(),
@@ -147,12 +156,38 @@ impl BucketAccess {
     }
 }
 
+impl Question<'_> {
+    /// Returns the 12-digit id of the account that owns the resource. An object counts as its bucket's.
+    pub(crate) fn resource_account(&self) -> Option<String> {
+        let caller = self.principal.account();
+        let own = || caller.map(|(_, number)| number.to_string());
+        match self.resource {
+            AccessedResource::OwnAccount | AccessedResource::NewBucket(_) | AccessedResource::AllKmsKeys => own(),
+            AccessedResource::Bucket(bucket)
+            | AccessedResource::Keys { bucket, .. }
+            | AccessedResource::Object { bucket, .. } => match caller {
+                Some((id, _)) if *id == bucket.owner => own(),
+                _ => bucket.owner_number.map(|number| number.to_string()),
+            },
+            AccessedResource::KmsKey(arn) | AccessedResource::Named(arn) | AccessedResource::Role { arn, .. } => {
+                let is_number = |text: &&str| text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit());
+                arn.split(':').nth(4).filter(is_number).map(str::to_owned).or_else(own)
+            }
+        }
+    }
+}
+
 impl<'a> AccessedResource<'a> {
     /// Returns the bucket itself, or the bucket of the object.
-    pub(super) fn bucket(&self) -> Option<&'a BucketAccess> {
+    pub(crate) fn bucket(&self) -> Option<&'a BucketAccess> {
         match self {
-            Self::OwnAccount | Self::NewBucket(_) | Self::KmsKey(_) | Self::Named(_) | Self::Role { .. } => None,
-            Self::Bucket(bucket) | Self::AllKeys(bucket) | Self::Object { bucket, .. } => Some(bucket),
+            Self::OwnAccount
+            | Self::NewBucket(_)
+            | Self::KmsKey(_)
+            | Self::AllKmsKeys
+            | Self::Named(_)
+            | Self::Role { .. } => None,
+            Self::Bucket(bucket) | Self::Keys { bucket, .. } | Self::Object { bucket, .. } => Some(bucket),
         }
     }
 
@@ -161,7 +196,8 @@ impl<'a> AccessedResource<'a> {
             Self::OwnAccount
             | Self::NewBucket(_)
             | Self::Bucket(_)
-            | Self::AllKeys(_)
+            | Self::Keys { .. }
+            | Self::AllKmsKeys
             | Self::KmsKey(_)
             | Self::Named(_)
             | Self::Role { .. } => None,
@@ -174,7 +210,8 @@ impl<'a> AccessedResource<'a> {
             Self::OwnAccount => ResourceArns::of_account(),
             Self::NewBucket(bucket) => ResourceArns::new(*bucket, None),
             Self::Bucket(bucket) => ResourceArns::new(bucket.names(), None),
-            Self::AllKeys(bucket) => ResourceArns::of_all_keys(bucket.names()),
+            Self::Keys { bucket, prefix } => ResourceArns::of_keys(bucket.names(), prefix),
+            Self::AllKmsKeys => ResourceArns::of_kms_keys(),
             Self::Object { bucket, key, .. } => ResourceArns::new(bucket.names(), Some(key)),
             Self::KmsKey(arn) | Self::Named(arn) | Self::Role { arn, .. } => ResourceArns::of_text(arn),
         }

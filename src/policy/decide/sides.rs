@@ -9,12 +9,13 @@ use super::{
 };
 use crate::Principal;
 use crate::acl::GrantScope;
-use crate::action::Action;
+use crate::action::{Action, ActionScope};
 use crate::arn::{AcceptedArns, ResourceArns};
 use crate::context::{CachedContext, Keys};
 use crate::document::{AccessRequest, Effect, IdentityPolicy, MatchingStatements, PrincipalMatch};
 use crate::oss_acl;
 use crate::public_access::PublicAcls;
+use crate::setting::CommonDenies;
 
 /// The answer of the caller's side: the caller's account and the user's policies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -74,12 +75,19 @@ pub(super) struct Evaluation<'a> {
     question: &'a Question<'a>,
     arns: ResourceArns,
     context: CachedContext<'a>,
+    /// Whether conditions can test the object's tags.
+    is_object_read: bool,
 }
 
 impl<'a> Evaluation<'a> {
     pub(super) fn new(question: &'a Question<'a>) -> Self {
-        let context = CachedContext::new(question.context, question.resource.bucket());
-        Self { question, arns: question.resource.arns(), context }
+        let context = CachedContext::new(question);
+        let is_object_read = match question.resource {
+            // A job that writes a range of keys makes new objects. One that reads it meets objects with any tags.
+            AccessedResource::Keys { .. } => question.action.scope() != ActionScope::OwnedObject,
+            other => other.state() != Some(ObjectState::Unread),
+        };
+        Self { question, arns: question.resource.arns(), context, is_object_read }
     }
 
     pub(super) fn action(&self) -> Action {
@@ -125,6 +133,23 @@ impl<'a> Evaluation<'a> {
             }
         }
         decision
+    }
+
+    pub(super) fn may_be_denied(mut self, common: CommonDenies) -> bool {
+        if self.is_bucket_owner() {
+            return false;
+        }
+        self.is_object_read &= !matches!(self.question.resource, AccessedResource::Keys { .. });
+        let of_ceilings = self.question.ceilings.iter().map(|ceiling| ceiling.policies.as_slice());
+        let mut own = std::iter::once(self.question.identity_policies).chain(of_ceilings);
+        let is_denied_by_own = own.any(|policies| {
+            let (_, found) = self.find_in_identity_policies(policies, Effect::Deny);
+            found.directly.is_some() || found.needs_object
+        });
+        let policy = self.question.resource.bucket().and_then(|bucket| bucket.policy.as_ref());
+        let statements = policy.map(|policy| policy.policy().statements()).unwrap_or_default();
+        let request = self.request(self.arns.for_own_account());
+        is_denied_by_own || statements.iter().any(|statement| statement.forbids_setting(&request, common))
     }
 
     pub(super) fn denies_trusted_source(&self) -> bool {
@@ -311,7 +336,7 @@ impl<'a> Evaluation<'a> {
                 compartment: self.question.resource.bucket().map(BucketAccess::compartment),
                 context: &self.context,
             },
-            is_object_read: self.question.resource.state() != Some(ObjectState::Unread),
+            is_object_read: self.is_object_read,
         }
     }
 }

@@ -65,7 +65,7 @@ pub fn dialect_warnings(document: &[u8]) -> BTreeSet<DialectWarning> {
 /// other services, so those get no warning. The exception is a `Deny` for KMS, which seems to protect something.
 fn is_unknown(statement: &Json, action: &str) -> bool {
     let service = action.split(':').next().unwrap_or_default().to_ascii_lowercase();
-    (service == "s3" || service == "admin" || (service == "kms" && is_deny(statement)))
+    (["s3", "admin", "cairn"].contains(&service.as_str()) || (service == "kms" && is_deny(statement)))
         && actions_matching(action).is_empty()
 }
 

@@ -7,7 +7,7 @@ use super::{BucketPolicy, PolicyError, TrustPolicy};
 use crate::arn::BucketRef;
 
 record! {
-    /// A user who is named in a policy. The unique id records which user had this name when the policy was set.
+    /// A user or role that is named in a policy. The unique id records who had this name when the policy was set.
     #[derive(Eq)]
     pub struct KeptUser without unknown {
         /// The ARN in the policy.
@@ -17,11 +17,11 @@ record! {
 }
 
 record! {
-    /// A bucket's policy, and the ids of the users that it names. The ids are recorded when the policy is set. If a
-    /// user is deleted and created again under the same name, the policy does not apply to the new user.
+    /// A bucket's policy, and the ids of the users and roles that it names. The ids are recorded when the policy is
+    /// set, so the policy does not apply to a later user or role of the same name.
     #[derive(Eq)]
     pub struct KeptPolicy without unknown {
-        /// The document as the client sent it.
+        /// The document as the client sent it, with ARNs in place of unique ids. Clients get [`KeptPolicy::shown`].
         1 => pub text: String,
         2 => pub users: Vec<KeptUser>,
     }
@@ -34,19 +34,20 @@ impl KeptPolicy {
     /// The same as for [`BucketPolicy::parse`].
     pub fn compile(&self, bucket: BucketRef<'_>) -> Result<BucketPolicy, PolicyError> {
         let mut policy = BucketPolicy::parse(self.text.as_bytes(), bucket)?;
-        policy.set_user_ids(|arn| self.user_id(arn));
+        policy.set_ids(|arn| self.id_of(arn).map(str::to_owned));
         Ok(policy)
     }
 
     /// Compiles the trust policy of a role, which is stored in the same form.
     pub fn compile_trust(&self) -> Result<TrustPolicy, PolicyError> {
         let mut policy = Policy::parse(parse_object(self.text.as_bytes())?, Attached::ToRole)?;
-        policy.set_user_ids(|arn| self.user_id(arn));
+        policy.set_ids(|arn| self.id_of(arn).map(str::to_owned));
         Ok(TrustPolicy(policy))
     }
 
-    fn user_id(&self, arn: &str) -> Option<String> {
-        self.users.iter().find(|user| user.arn == arn).map(|user| user.user_id.clone())
+    /// Returns the unique id that is stored for an ARN.
+    pub fn id_of(&self, arn: &str) -> Option<&str> {
+        self.users.iter().find(|user| user.arn == arn).map(|user| user.user_id.as_str())
     }
 }
 

@@ -117,9 +117,9 @@ impl Policy {
         self.is_ram
     }
 
-    pub(super) fn set_user_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
+    pub(super) fn set_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
         let principals = self.statements.iter_mut().filter_map(|statement| statement.principals.as_mut());
-        principals.for_each(|principals| principals.set_user_ids(&id_of));
+        principals.for_each(|principals| principals.set_ids(&id_of));
     }
 
     fn named_principals(&self) -> impl Iterator<Item = &NamedPrincipal> {
@@ -129,6 +129,10 @@ impl Policy {
 
     fn sid(&self, statement: usize) -> Option<&str> {
         self.statements.get(statement)?.sid.as_deref()
+    }
+
+    pub(crate) fn denied(&self) -> ActionSet {
+        self.denied
     }
 
     pub(crate) fn statements(&self) -> &[Statement] {
@@ -181,10 +185,10 @@ impl BucketPolicy {
         Ok(Self { is_public: is_public(&policy), policy })
     }
 
-    /// Sets the unique id of each user who is named in the policy. `id_of` finds the id by the user's ARN. If it
-    /// returns `None`, that ARN matches no caller.
-    pub fn set_user_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
-        self.policy.set_user_ids(id_of);
+    /// Sets the unique id of each user and role that the policy names. `id_of` finds the id by the ARN. If it
+    /// returns `None` for a user, that ARN matches no caller.
+    pub fn set_ids(&mut self, id_of: impl Fn(&str) -> Option<String>) {
+        self.policy.set_ids(id_of);
     }
 
     /// Lists all principals that the policy names, so that the gateway can refuse a policy with unknown principals.
@@ -239,6 +243,13 @@ impl IdentityPolicy {
         let policy = Policy::parse(parse_object(document)?, Attached::ToIdentity)?;
         check_sids(&policy)?;
         Ok(Self(policy))
+    }
+
+    /// Returns the policy without its `Allow` statements; `None` if it has no `Deny`.
+    pub fn only_denies(&self) -> Option<Self> {
+        let mut policy = Policy { allowed: ActionSet::default(), ..self.0.clone() };
+        policy.statements.retain(|statement| statement.effect == Effect::Deny);
+        (!policy.statements.is_empty()).then_some(Self(policy))
     }
 
     /// Returns whether the policy is written in the language of Alibaba's RAM.

@@ -2,12 +2,11 @@
 
 use cairn_types::{AccountId, CanonicalId};
 
-use super::PolicyError;
 use super::elements::{Elements, Negatable, Scalars, texts};
 use super::json::Json;
 use super::policy::Language;
-use super::ram;
-use crate::{Issuer, Principal};
+use super::{ArnForm, Effect, NamedHolder, PolicyError, ram};
+use crate::{Issuer, Principal, SessionCaller, is_strict_id};
 
 /// A principal that is named in a bucket's policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,13 +21,19 @@ pub enum NamedPrincipal {
         account: AccountId,
         /// Path and name as in the user's ARN: `/name` or `/path/name`.
         path_and_name: String,
-        /// The user's unique id. It is `None` until [`super::BucketPolicy::set_user_ids`] sets it. Without the id, this
+        /// The user's unique id. It is `None` until [`super::BucketPolicy::set_ids`] sets it. Without the id, this
         /// entry matches no caller.
         user_id: Option<String>,
     },
     /// A service, such as `s3.amazonaws.com`.
     Service(String),
-    /// The ARN of a role, or of one session. It matches by name, so a policy can name a role that does not exist yet.
+    /// A role, or one of its sessions.
+    Role {
+        named: NamedHolder,
+        /// The role's unique id. A policy from before format 3 has none: see [`is_strict_id`].
+        role_id: Option<String>,
+    },
+    /// The ARN of a federated user or of an LDAP user. Neither has an id, so it matches by name.
     Session(String),
     /// The ARN of an OIDC provider.
     Federated(String),
@@ -81,12 +86,14 @@ impl Principals {
         self.named.retain(|named| !was_negated && !matches!(named, Everyone | Account(_) | Canonical(_)));
     }
 
-    /// Sets the unique id of each named user. `id_of` finds it by the user's ARN.
-    pub(super) fn set_user_ids(&mut self, id_of: &impl Fn(&str) -> Option<String>) {
-        for named in &mut self.named {
-            let arn = named.user_arn();
-            if let (NamedPrincipal::User { user_id, .. }, Some(arn)) = (named, arn) {
-                *user_id = id_of(&arn);
+    /// Sets the unique id of each named user and role. `id_of` finds it by the ARN.
+    pub(super) fn set_ids(&mut self, id_of: &impl Fn(&str) -> Option<String>) {
+        for principal in &mut self.named {
+            let user_arn = principal.user_arn();
+            match principal {
+                NamedPrincipal::User { user_id, .. } => *user_id = user_arn.and_then(|arn| id_of(&arn)),
+                NamedPrincipal::Role { named, role_id } => *role_id = id_of(&named.arn),
+                _ => {}
             }
         }
     }
@@ -105,8 +112,10 @@ impl Principals {
     ///
     /// `NotPrincipal` exempts exactly the principals it names. The ARN of an account exempts the account itself but
     /// none of its users.
-    pub(super) fn principal_match(&self, principal: &Principal) -> Option<PrincipalMatch> {
-        let principal_match = self.named.iter().filter_map(|named| named.principal_match(principal)).max();
+    pub(super) fn principal_match(&self, principal: &Principal, effect: Effect) -> Option<PrincipalMatch> {
+        // An exemption from a `Deny` is a right.
+        let effect = if self.is_negated { Effect::Allow } else { effect };
+        let principal_match = self.named.iter().filter_map(|named| named.principal_match(principal, effect)).max();
         if self.is_negated {
             (principal_match < Some(PrincipalMatch::Issuer)).then_some(PrincipalMatch::Directly)
         } else {
@@ -116,7 +125,7 @@ impl Principals {
 }
 
 impl NamedPrincipal {
-    fn principal_match(&self, principal: &Principal) -> Option<PrincipalMatch> {
+    fn principal_match(&self, principal: &Principal, effect: Effect) -> Option<PrincipalMatch> {
         use PrincipalMatch::Directly;
         let of_account =
             if matches!(principal, Principal::Account { .. }) { Directly } else { PrincipalMatch::Account };
@@ -125,9 +134,9 @@ impl NamedPrincipal {
             (Self::Everyone, _) => Some(Directly),
             (Self::Service(name), Principal::Service(service)) => (service.name == name).then_some(Directly),
             (Self::Federated(arn), Principal::WebIdentity(provider)) => (arn == provider).then_some(Directly),
-            (Self::Session(arn), Principal::Session(session)) if *arn == session.arn() => Some(Directly),
-            (Self::Session(arn), Principal::Session(session)) => {
-                (*arn == session.role_arn()?).then_some(PrincipalMatch::Issuer)
+            (Self::Session(arn), Principal::Session(session)) => (*arn == session.arn()).then_some(Directly),
+            (Self::Role { named, role_id }, Principal::Session(session)) => {
+                role_match(named, role_id.as_deref(), session, effect)
             }
             (Self::Account(named), _) => (*named == principal.account()?.1).then_some(of_account),
             (Self::Canonical(named), _) => (named == principal.account()?.0).then_some(of_account),
@@ -135,7 +144,7 @@ impl NamedPrincipal {
                 let (own_id, principal_match) = user_behind(principal)?;
                 (*account == principal.account()?.1 && user_id.as_deref() == Some(own_id)).then_some(principal_match)
             }
-            (Self::Service(_) | Self::Federated(_) | Self::Session(_), _) => None,
+            (Self::Service(_) | Self::Federated(_) | Self::Session(_) | Self::Role { .. }, _) => None,
         }
     }
 
@@ -158,18 +167,39 @@ impl NamedPrincipal {
         let account = parse_number(account)?;
         let (kind, name) = who.split_once('/').unwrap_or((who, ""));
         let is_name = !name.is_empty() && !name.ends_with('/') && !name.contains(['*', '?', '$']);
+        let role = |form| Self::Role { named: NamedHolder { account, form, arn: text.to_owned() }, role_id: None };
         match (service, kind) {
             ("iam", "root") if who == "root" => Some(Self::Account(account)),
             ("iam", "user") if is_name => {
                 Some(Self::User { account, path_and_name: format!("/{name}"), user_id: None })
             }
-            ("iam", "role") | ("sts", "assumed-role" | "federated-user") if is_name => {
-                Some(Self::Session(text.to_owned()))
-            }
+            ("iam", "role") if is_name => Some(role(ArnForm::Role)),
+            ("sts", "assumed-role") if is_name => Some(role(ArnForm::Session)),
+            ("sts", "federated-user") if is_name => Some(Self::Session(text.to_owned())),
             // Sessions have the name in lower case, so a `Deny` with another spelling would never apply.
             ("sts", "ldap-user") if is_name && name == name.to_lowercase() => Some(Self::Session(text.to_owned())),
             _ => None,
         }
+    }
+}
+
+/// Matches a session against a named role. Without `role_id`, a right goes only to the role that had the name when the
+/// upgrade to format 3 was finished. A `Deny` without the id applies to every role of the name, because its author could
+/// have meant a role that was still to come.
+fn role_match(
+    named: &NamedHolder,
+    role_id: Option<&str>,
+    session: &SessionCaller,
+    effect: Effect,
+) -> Option<PrincipalMatch> {
+    let Issuer::Role { role_id: own_id, .. } = &session.issuer else { return None };
+    let is_role = match role_id {
+        Some(id) => id == own_id && named.account == session.account,
+        None => (effect == Effect::Deny || !is_strict_id(own_id)) && named.names(&session.role_arn()?),
+    };
+    match named.session() {
+        Some(name) => (is_role && name == session.name).then_some(PrincipalMatch::Directly),
+        None => is_role.then_some(PrincipalMatch::Issuer),
     }
 }
 

@@ -1,5 +1,9 @@
 //! Parses `Resource` and `NotResource`.
 
+use std::collections::BTreeSet;
+
+use cairn_types::BucketName;
+
 use super::PolicyError;
 use super::elements::{Negatable, Scalars, texts};
 use super::policy::{Attached, Language};
@@ -14,13 +18,28 @@ use crate::pattern::{Casing, Pattern, Syntax};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Resources {
     is_negated: bool,
-    patterns: Vec<Pattern>,
+    patterns: Vec<ArnPattern>,
     /// A RAM policy has these in place of `patterns`.
     of_ram: Vec<RamResource>,
     /// Whether the statement could cover the bucket itself. Only meaningful in a bucket's policy.
     pub(super) may_name_bucket: bool,
     /// Whether the statement could cover objects. Only meaningful in a bucket's policy.
     pub(super) may_name_objects: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct ArnPattern {
+    pattern: Pattern,
+    /// Whether the bucket's name has a wildcard, as in `arn:aws:s3:::*` and `arn:aws:s3:::prod-*/secret`.
+    names_many_buckets: bool,
+}
+
+impl ArnPattern {
+    fn parse(arn: &str, syntax: Syntax) -> Result<Self, PolicyError> {
+        let bucket = arn.splitn(6, ':').last().and_then(|resource| resource.split('/').next());
+        let names_many_buckets = bucket.is_some_and(|name| name.contains(['*', '?']));
+        Ok(Self { pattern: Pattern::parse(arn, syntax, Casing::Exact)?, names_many_buckets })
+    }
 }
 
 impl Resources {
@@ -58,7 +77,7 @@ impl Resources {
                     format!("{S3_ARN}::{}{inside}", bucket.name)
                 }
             };
-            resources.patterns.push(Pattern::parse(&arn, syntax, Casing::Exact)?);
+            resources.patterns.push(ArnPattern::parse(&arn, syntax)?);
         }
         Ok(resources)
     }
@@ -79,7 +98,12 @@ impl Resources {
             (true, true) => pattern.matches_all_with(arn, keys),
             (true, false) => pattern.may_match_some_with(arn),
         };
-        let is_named = self.patterns.iter().any(|pattern| arns.any(|arn| names(pattern, arn)))
+        let is_named_by = |ArnPattern { pattern, names_many_buckets }: &ArnPattern| {
+            // A pattern that takes rights away from many buckets, such as `arn:aws:s3:::*`, covers every namespace.
+            let arns = if *names_many_buckets && !must_name_all { arns.in_any_namespace() } else { arns };
+            arns.any(|arn| names(pattern, arn))
+        };
+        let is_named = self.patterns.iter().any(is_named_by)
             || self.of_ram.iter().any(|it| it.fits_owner(keys.principal, arns) && names(&it.pattern, arns.short));
         is_named != self.is_negated
     }
@@ -88,8 +112,28 @@ impl Resources {
         self.has_variable(&ConditionKey::needs_object)
     }
 
-    fn has_variable(&self, test: &dyn Fn(&ConditionKey) -> bool) -> bool {
-        self.patterns.iter().any(|pattern| pattern.has_variable(test))
+    /// Returns a prefix for each pattern that could cover keys of `bucket`. Only for a bucket's policy.
+    pub(crate) fn key_prefixes(&self, bucket: &BucketName) -> BTreeSet<String> {
+        if self.is_negated {
+            return BTreeSet::from([String::new()]);
+        }
+        let start = format!("{S3_ARN}::{bucket}/");
+        let covering = self.all_patterns().filter(|pattern| pattern.may_match_some_with(&start));
+        covering.map(|pattern| pattern.fixed_start().strip_prefix(&start).unwrap_or_default().to_owned()).collect()
+    }
+
+    /// Returns whether the statement could cover `bucket` itself. Only for a bucket's policy.
+    pub(crate) fn may_cover_bucket(&self, bucket: &BucketName) -> bool {
+        let arn = format!("{S3_ARN}::{bucket}");
+        self.is_negated || self.all_patterns().any(|pattern| arn.starts_with(&pattern.fixed_start()))
+    }
+
+    fn all_patterns(&self) -> impl Iterator<Item = &Pattern> {
+        self.patterns.iter().map(|it| &it.pattern).chain(self.of_ram.iter().map(|resource| &resource.pattern))
+    }
+
+    pub(super) fn has_variable(&self, test: &dyn Fn(&ConditionKey) -> bool) -> bool {
+        self.patterns.iter().any(|it| it.pattern.has_variable(test))
     }
 }
 

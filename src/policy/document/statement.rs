@@ -1,19 +1,23 @@
 //! Parses one statement and matches it against requests.
 
+use cairn_types::{AccountId, CanonicalId};
+
 use super::PolicyError;
 use super::actions::{self, Actions};
 use super::elements::{Elements, Negatable, Scalars, texts, wrong_type};
 use super::json::Json;
 use super::policy::{Attached, Language};
-use super::principals::{PrincipalMatch, Principals};
+use super::principals::{NamedPrincipal, PrincipalMatch, Principals};
 use super::ram;
 use super::resources::Resources;
+use crate::Connection;
 use crate::Principal;
 use crate::action::{Action, ActionScope, ActionSet};
 use crate::arn::AcceptedArns;
 use crate::condition::{Condition, Operator};
-use crate::condition_key::ConditionKey;
+use crate::condition_key::{ConditionKey, Fact};
 use crate::context::Keys;
+use crate::setting::CommonDenies;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Effect {
@@ -107,14 +111,44 @@ impl Statement {
         self.effect == Effect::Deny && actions.contains(request.action) && self.applies(request) != Applies::No
     }
 
+    /// Returns whether this statement of a bucket's policy forbids a setting that gives away the request's action.
+    pub(crate) fn forbids_setting(&self, request: &AccessRequest<'_>, common: CommonDenies) -> bool {
+        if self.effect != Effect::Deny || !self.actions.contains(request.action) {
+            return false;
+        }
+        let facts = || self.conditions.iter().map(|condition| condition.key.fact());
+        let is_common = self.principals.as_ref().is_some_and(Principals::name_only_everyone)
+            && !facts().any(|fact| fact.is_of_caller() || fact == Fact::AccessKeyId)
+            && !self.resources.has_variable(&|_| true);
+        // A demand for a header, such as that of encryption, says how to write. It keeps nobody from writing.
+        let demands_header = facts().any(|fact| fact != Fact::Prefix && fact.group().is_some());
+        let is_spared = is_common && (common == CommonDenies::StayInForce || demands_header);
+        !is_spared && self.applies(request) != Applies::No
+    }
+
+    /// Returns whether this statement of a bucket's policy allows something to a caller outside the given account.
+    pub(crate) fn allows_outsiders(&self, id: &CanonicalId, number: AccountId) -> bool {
+        let is_outsider = |named: &NamedPrincipal| match named {
+            NamedPrincipal::Everyone | NamedPrincipal::Service(_) | NamedPrincipal::Federated(_) => true,
+            NamedPrincipal::Account(account) | NamedPrincipal::User { account, .. } => *account != number,
+            NamedPrincipal::Role { named, .. } => named.account != number,
+            NamedPrincipal::Session(arn) => !arn.starts_with(&format!("arn:aws:sts::{number}:")),
+            NamedPrincipal::Canonical(named) => named != id,
+        };
+        self.effect == Effect::Allow && self.principals.iter().flat_map(Principals::named).any(is_outsider)
+    }
+
     /// Returns whether the statement applies to the request. Does not check the action: `Policy::find` has done that.
     pub(super) fn applies(&self, request: &AccessRequest<'_>) -> Applies {
-        if self.spares_owner && request.is_bucket_owner {
+        let connection = request.keys.context.connection();
+        // A rule that stores objects in the owner's name acts for others, such as the readers of a mirror.
+        let is_stored_by_rule = connection == Connection::Absent && request.action == Action::PutObject;
+        if self.spares_owner && request.is_bucket_owner && !is_stored_by_rule {
             return Applies::No;
         }
         let principal_match = match &self.principals {
             None => PrincipalMatch::Directly,
-            Some(principals) => match principals.principal_match(request.principal) {
+            Some(principals) => match principals.principal_match(request.principal, self.effect) {
                 None => return Applies::No,
                 Some(principal_match) => principal_match,
             },
@@ -126,13 +160,30 @@ impl Statement {
             return Applies::No;
         }
         for condition in &self.conditions {
-            if !request.is_object_read && condition.needs_object() {
+            if self.cannot_test(condition, connection, request.action) {
+                if self.effect == Effect::Deny {
+                    return Applies::No;
+                }
+            } else if !request.is_object_read && condition.needs_object() {
                 is_sure = false;
             } else if !condition.holds(&request.keys, self.effect) {
                 return Applies::No;
             }
         }
         if is_sure { Applies::Yes(principal_match) } else { Applies::NeedsObject }
+    }
+
+    /// Returns whether `condition` is about a client's request that the decision lacks. See [`Connection`].
+    fn cannot_test(&self, condition: &Condition, connection: Connection, action: Action) -> bool {
+        let fact = condition.key.fact();
+        match connection {
+            Connection::Present => false,
+            // A statement that names an action of replication cannot be meant for clients.
+            Connection::Absent => {
+                self.effect == Effect::Deny && fact.is_of_connection() && !self.replicating.contains(action)
+            }
+            Connection::Past => fact.is_of_transport(),
+        }
     }
 }
 

@@ -114,6 +114,14 @@ impl Glob {
         is_long_enough && head.into_iter().zip(prefix.chars()).all(|(wanted, found)| is_wanted(wanted, Some(found)))
     }
 
+    /// Returns the text before the first wildcard.
+    pub(crate) fn fixed_start(&self) -> String {
+        match &self.head {
+            Segment::Text(text) => text.clone(),
+            Segment::Mixed(chars) => chars.iter().map_while(|char| *char).collect(),
+        }
+    }
+
     pub(crate) fn ends_with_star(&self) -> bool {
         self.rest.as_ref().is_some_and(|rest| rest.tail.is_empty())
     }

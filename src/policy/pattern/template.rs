@@ -189,6 +189,17 @@ impl Pattern {
         }
     }
 
+    /// Returns the text before the first wildcard or variable.
+    pub(crate) fn fixed_start(&self) -> String {
+        match self {
+            Self::Fixed(glob) => glob.fixed_start(),
+            Self::Open(pieces, _) => pieces
+                .iter()
+                .map_while(|piece| if let Piece::Token(PatternToken::Char(char)) = piece { Some(char) } else { None })
+                .collect(),
+        }
+    }
+
     /// Returns the pattern as literal text, or `None` if it has wildcards or variables.
     pub(crate) fn as_fixed(&self) -> Option<&str> {
         match self {

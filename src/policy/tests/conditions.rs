@@ -195,6 +195,18 @@ fn keys_about_the_caller_are_taken_from_the_principal() {
 }
 
 #[test]
+fn an_anonymous_caller_has_an_id_and_an_account_but_is_neither_a_service_nor_a_client_of_one() {
+    let caller = Caller::anonymous().says("aws:PrincipalIsAWSService", "false").says("aws:ViaAWSService", "false");
+    for condition in [
+        json!({"StringEquals": {"aws:userid": "anonymous", "aws:PrincipalAccount": "anonymous"}}),
+        json!({"Null": {"aws:PrincipalArn": true, "aws:PrincipalIsAWSService": true}}),
+        json!({"Bool": {"aws:ViaAWSService": false}}),
+    ] {
+        assert!(caller.may_on_object(Action::GetObject, &readable(condition.clone()), "k"), "{condition}");
+    }
+}
+
+#[test]
 fn typed_values_are_also_compared_as_text() {
     struct Typed;
     impl RequestContext for Typed {

@@ -411,6 +411,33 @@ fn the_initiator_of_an_upload_may_list_and_abort_it() {
 }
 
 #[test]
+fn a_wildcard_that_takes_rights_away_covers_the_buckets_of_every_namespace() {
+    let name = bucket_name(BUCKET);
+    let mut bucket = BucketAccess::private(BucketRef { namespace: "team", name: &name }, canonical(OWNER));
+    bucket.acl = Some(Acl::new(vec![Grant::to_group(Group::AllUsers, Permission::Read)]).expect("few grants"));
+    for (resource, is_covered) in [
+        ("arn:aws:s3:::*", true),
+        ("arn:aws:s3:::example*", true),
+        ("arn:aws:s3:*::*", true),
+        ("arn:aws:s3:::other*", false),
+        ("arn:aws:s3::mate:*", false),
+        ("arn:aws:s3:::examplebucket", false),
+    ] {
+        let denied =
+            Caller::user(OTHER, "Bob").with(&identity("Allow", "s3:*", "*")).with(&identity("Deny", "s3:*", resource));
+        assert_eq!(denied.may(Action::ListBucket, &bucket), !is_covered, "{resource}");
+        let all_but = policy_of(json!({"Effect": "Allow", "Action": "s3:*", "NotResource": resource}));
+        assert_eq!(
+            Caller::user(OTHER, "Bob").with(&all_but).may(Action::ListBucket, &bucket),
+            !is_covered,
+            "{resource}"
+        );
+    }
+    let allowed = Caller::user(OTHER, "Bob").with(&identity("Allow", "s3:*", "arn:aws:s3:::*"));
+    assert!(!allowed.may(Action::ListBucket, &bucket));
+}
+
+#[test]
 fn a_short_arn_means_the_shared_namespace_in_policies_of_other_accounts() {
     let name = bucket_name(BUCKET);
     let in_team = BucketRef { namespace: "team", name: &name };
@@ -451,7 +478,7 @@ fn a_right_on_all_keys_needs_an_allow_for_every_key_and_a_deny_for_none() {
             identity_policies: &[policy.into()],
             ceilings: &[],
             action: Action::ReplicateObject,
-            resource: AccessedResource::AllKeys(&private_bucket()),
+            resource: AccessedResource::Keys { bucket: &private_bucket(), prefix: "" },
             context: &NoContext,
         };
         decide(&question).is_allowed()
@@ -492,7 +519,7 @@ fn a_deny_that_tests_a_client_stops_a_trusted_source_only_if_it_names_replicatio
             identity_policies: &[],
             ceilings: &[],
             action: Action::ReplicateObject,
-            resource: AccessedResource::AllKeys(&bucket_with(&document)),
+            resource: AccessedResource::Keys { bucket: &bucket_with(&document), prefix: "" },
             context: &NoContext,
         })
     };

@@ -3,7 +3,7 @@
 use cairn_policy::limits::{
     BUCKET_POLICY_BYTES_MAX, IDENTITY_POLICY_CHARACTERS_MAX, STATEMENTS_MAX, VALUE_BYTES_MAX, VALUES_MAX, VARIABLES_MAX,
 };
-use cairn_policy::{BucketPolicy, BucketRef, IdentityPolicy, NamedPrincipal, PolicyError};
+use cairn_policy::{BucketPolicy, BucketRef, IdentityPolicy, NamedHolder, NamedPrincipal, PolicyError};
 use serde_json::{Value as Json, json};
 
 use crate::support::{BUCKET, OTHER, bucket_name, canonical, number, parse_bucket_policy, policy_of, user_id};
@@ -273,7 +273,7 @@ fn principals_are_accounts_users_canonical_ids_or_everybody() {
         json!({"AWS": "arn:aws:sts::222222222222:assumed-role/Reader/session"}),
     ] {
         let expected = match (nobody["AWS"].as_str(), nobody["Federated"].as_str()) {
-            (Some(arn), _) => NamedPrincipal::Session(arn.to_owned()),
+            (Some(arn), _) => NamedPrincipal::Role { named: NamedHolder::parse(arn).unwrap(), role_id: None },
             (None, provider) => NamedPrincipal::Federated(provider.unwrap().to_owned()),
         };
         assert_eq!(named(nobody), [expected]);

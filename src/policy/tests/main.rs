@@ -10,4 +10,5 @@ mod oss;
 mod properties;
 mod public_access;
 mod services;
+mod settings;
 mod support;

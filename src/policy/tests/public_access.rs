@@ -44,6 +44,8 @@ fn a_policy_for_callers_with_fixed_properties_is_not_public() {
     }
     for condition in [
         json!({"StringLike": {"aws:SourceVpc": "vpc-*"}}),
+        json!({"StringEquals": {"aws:PrincipalAccount": ["222222222222", "anonymous"]}}),
+        json!({"StringEqualsIgnoreCase": {"aws:userid": "Anonymous"}}),
         // These two conditions exclude nobody: any account can create a user `alice`, and any client can send the
         // encryption header.
         json!({"StringEquals": {"aws:username": "alice"}}),

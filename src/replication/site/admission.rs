@@ -129,12 +129,13 @@ fn action_of(right: ReplicationRight) -> &'static str {
         ReplicationRight::Object => "s3:ReplicateObject",
         ReplicationRight::Delete => "s3:ReplicateDelete",
         ReplicationRight::Tags => "s3:ReplicateTags",
+        ReplicationRight::LinkTarget => "s3:GetObject on the target of the symlink",
     }
 }
 
 fn reason_of(right: ReplicationRight) -> &'static str {
     match right {
-        ReplicationRight::Object => reason::DST_PUT_NOT_PERMITTED,
+        ReplicationRight::Object | ReplicationRight::LinkTarget => reason::DST_PUT_NOT_PERMITTED,
         ReplicationRight::Delete => reason::DST_DELETE_NOT_PERMITTED,
         ReplicationRight::Tags => reason::DST_TAGGING_NOT_PERMITTED,
     }

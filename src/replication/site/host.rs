@@ -37,6 +37,8 @@ pub enum ReplicationRight {
     Delete,
     /// `s3:ReplicateTags`: set tags.
     Tags,
+    /// `s3:GetObject`: add a symlink that points to the key.
+    LinkTarget,
 }
 
 /// Asks whether the policy of a bucket gives an account a right on an object key.
@@ -69,6 +71,9 @@ pub trait SiteHost: Send + Sync {
 
     /// Returns whether an account of this cluster has this 12-digit id.
     async fn has_account_number(&self, number: AccountId) -> Result<bool, SiteError>;
+
+    /// Returns whether an account of this cluster is disabled. Its buckets then neither send nor take versions.
+    async fn is_paused(&self, account: &CanonicalId) -> Result<bool, SiteError>;
 
     /// Returns whether this cluster and `region` share the account.
     async fn is_carried(&self, account: &CanonicalId, region: ClusterId) -> Result<bool, SiteError>;

@@ -347,6 +347,13 @@ impl Delivery<'_> {
             visit.require(ReplicationRight::Tags, &item.key).await?;
         }
         let may_create = !matches!(item.body, ItemBody::ChangeOnly);
+        // An application might sign a URL for the link. Within one account, the rule's author was checked instead.
+        if let Some(target) = &state.meta.symlink_target
+            && may_create
+            && visit.caller.owner != visit.bucket.row.owner
+        {
+            visit.require(ReplicationRight::LinkTarget, target).await?;
+        }
         // If the owner is unknown here, the ACL grants nothing and needs no check. The exception is an item that can be
         // applied to one of this bucket's own versions.
         let reaches_original = !may_create || visit.access == SenderAccess::Restore;

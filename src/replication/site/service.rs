@@ -67,6 +67,15 @@ impl LocalSite {
             let message = format!("the bucket '{}' was deleted, and another account has its name", call.bucket.name);
             return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
         }
+        // A handover compares the two buckets of a disabled account, so that account may still read its own bucket.
+        let is_write = matches!(call.request, Request::Deliver(_) | Request::BeginUpload(_) | Request::DeliverPart(_));
+        if matches!(origin, Origin::Cluster(_))
+            && (is_write || call.caller.owner != bucket.row.owner)
+            && self.host.is_paused(&bucket.row.owner).await?
+        {
+            // Unlike a refusal, this leaves the changes in the caller's feed.
+            return Err(SiteError::Unavailable("the destination's account is disabled".to_owned()));
+        }
         let visit = Visit::begin(self, origin, call.caller, bucket).await?;
         let answer = match call.request {
             Request::Deliver(batch) => visit.deliver(batch, body).await?,

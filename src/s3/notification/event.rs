@@ -118,6 +118,11 @@ impl EventFilter {
             }
     }
 
+    /// Returns the text with which every selected key begins.
+    pub fn fixed_prefix(&self) -> &str {
+        self.prefix.split_once('*').filter(|_| self.has_wildcards).map_or(&self.prefix, |(start, _)| start)
+    }
+
     /// Matches `key` against `PREFIX*SUFFIX`. Returns the text that the last `*` stands for.
     fn after_pattern<'k>(&self, key: &'k str) -> Option<&'k str> {
         let mut pieces = self.prefix.split('*').chain(self.suffix.split('*'));

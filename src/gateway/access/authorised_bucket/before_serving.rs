@@ -13,7 +13,7 @@ use cairn_catalog::rows::ObjectMeta;
 use cairn_imports::through::{Lookup, Overlay};
 use cairn_model::buckets::Bucket;
 use cairn_objects::{ObjectError, OpenVersion};
-use cairn_policy::{Action, BucketPolicy};
+use cairn_policy::{Action, BucketPolicy, Setting};
 use cairn_s3::lock::GovernanceBypass;
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -113,7 +113,7 @@ impl AuthorisedBucket<BeforeServing> {
     /// access check has found an object whose own ACL is OSS's `public-read-write`. Otherwise a stranger who overwrites
     /// such an object would take it away.
     pub(crate) fn counted_writer<'a>(&'a self, caller: &'a CanonicalId) -> &'a CanonicalId {
-        let is_open = self.object_check.read.iter().any(|(_, state)| state.is_open_for_writing());
+        let is_open = self.object_check.read.iter().any(|(_, state)| state.is_open_for_writing(self.access()));
         if is_open { &self.access().owner } else { caller }
     }
 
@@ -230,6 +230,22 @@ impl AuthorisedBucket<BeforeServing> {
             Err(error) if error.code == S3ErrorCode::AccessDenied => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Checks the rights on `target` for a setting that points to that object, such as a symlink.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn require_on_target(&self, setting: Setting, target: &ObjectKey) -> Result<(), S3Error> {
+        let rights = setting.rights();
+        for &action in rights.needs {
+            // The target can be in another shard, so the write must not rely on the target's attributes.
+            if !self.clone().may(Right::on_object(action, target, None)).await? {
+                let message = format!("{} needs the right to read its target.", rights.name);
+                return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether to bypass governance retention. The request must ask for it, and the caller must have the right.

@@ -55,6 +55,21 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         C::check_all_rights(self).await
     }
 
+    /// Checks that the caller still exists and still has its rights. Call it between storing bytes and publishing them.
+    /// Returns whether the rights were decided again.
+    pub(crate) async fn confirm_caller(&mut self) -> Result<bool, S3Error> {
+        let mut has_changed = self.exchange.renew_caller(Some(&self.bucket.access.owner)).await?;
+        // No shard notices a new public access block of the account.
+        let current = self.exchange.gateway.model().accounts().apply_to(Arc::clone(&self.bucket)).await;
+        let current = current.map_err(|error| catalog_failed(&error))?;
+        has_changed |= !Arc::ptr_eq(&current, &self.bucket);
+        self.bucket = current;
+        if has_changed {
+            Box::pin(C::check_all_rights(self)).await?;
+        }
+        Ok(has_changed)
+    }
+
     /// Runs `check` on the bucket's configuration. If a cached configuration fails the check, reloads the bucket and
     /// runs `check` again.
     pub(crate) async fn check_configuration(

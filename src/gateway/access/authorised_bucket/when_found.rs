@@ -7,6 +7,7 @@ mod symlink;
 
 use std::ops::Deref;
 
+use cairn_bucket_logs::OperationLabel;
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::VersionRow;
 use cairn_encryption::SealingKey;
@@ -129,11 +130,29 @@ impl AuthorisedBucket<WhenFound> {
         version_id: Option<VersionId>,
         body: BodyRange,
     ) -> Result<Admitted, S3Error> {
-        let found = self.open_and_check(key, version_id, body.clone()).await?;
+        let found = self.open_and_check(key, version_id.clone(), body.clone()).await;
+        if self.bucket.access_logging().is_some() && !self.exchange.has_line_for_read(key) {
+            self.log_read(key, version_id, &body, found.as_ref());
+        }
+        let found = found?;
         match found.version().meta.symlink_target.clone() {
             Some(target) if symlinks == Symlinks::Follow => self.follow(Box::new(found), target, body).await,
             Some(_) | None => Ok(Admitted { found, link: None }),
         }
+    }
+
+    /// Writes the line for an object that the request does not name, such as a watermark or an index document.
+    fn log_read(
+        &self,
+        key: &ObjectKey,
+        version_id: Option<VersionId>,
+        body: &BodyRange,
+        found: Result<&OpenVersion, &S3Error>,
+    ) {
+        let reads_bytes = !matches!(body, BodyRange::Nothing);
+        let operation = if reads_bytes { OperationLabel::IndirectGet } else { OperationLabel::IndirectHead };
+        let line = self.exchange.begin_line(&self.bucket, operation, key).of_version(version_id);
+        line.end(&self.bucket, found.map(|found| Some(found.version().facts.size)));
     }
 
     async fn open_and_check(

@@ -93,6 +93,7 @@ impl EncryptedCopy {
         }
         let command =
             CompleteParts { upload: copy, original: Some(self.command.upload), parts, ..self.command.clone() };
+        self.bucket.confirm_caller().await?;
         retry_on_change!(self.bucket, self.publish(&command))
     }
 

@@ -23,6 +23,7 @@ pub(crate) use self::rules::AppendTo;
 use crate::access::{AuthorisedBucket, CheckedVersion};
 use crate::request::{BodyChecks, CallFailure, Exchange, Payload, StagedBody};
 use crate::steps::acl::ResolvedAcl;
+use crate::steps::acl_rights::SharedObject;
 use crate::steps::bucket_rules::{admit, has_guards_format, stage_encrypted_copy};
 use crate::steps::encryption::{key_for_more_bytes, new_encryption, seal_for_object, seal_with_new_salt};
 use crate::steps::facts::object_checksum;
@@ -66,6 +67,7 @@ pub(crate) async fn append(
     require_room(bucket, &put.key, new, payload.length()).await?;
     let StagedBody { staged, checksum } = payload.stage(exchange, bucket.pin(), &put.key, class, seal, checks).await?;
     to.check_size(offset.saturating_add(staged.measured().size))?;
+    append.confirm_caller(bucket, &meta, existing.as_ref()).await?;
     let staged = if to == AppendTo::Appendable { staged.appendable() } else { staged };
     if let Some(found) = existing.take_if(|_| to == AppendTo::Appendable && staged.measured().size == 0) {
         return append.unchanged(bucket, found, encryption.map(|encryption| encryption.key)).await;
@@ -148,7 +150,8 @@ impl Append<'_> {
         if size != self.offset {
             return Err(self.to.wrong_offset(size));
         }
-        self.acl.apply_to(bucket.access(), &self.exchange.writer(), meta)?;
+        let acl = self.acl.apply_to(bucket.access(), &self.exchange.writer(), meta)?;
+        SharedObject { bucket: bucket.access(), key: self.key, meta }.require_for_new(self.exchange, acl.as_ref())?;
         match &existing {
             None => admit(bucket, meta)?,
             Some(found) => {
@@ -160,6 +163,19 @@ impl Append<'_> {
             }
         }
         Ok(existing)
+    }
+
+    /// Checks that the caller still exists and may still append to `existing`. `meta` holds the request's attributes.
+    async fn confirm_caller(
+        &self,
+        bucket: &mut AuthorisedBucket,
+        meta: &ObjectMeta,
+        existing: Option<&OpenVersion>,
+    ) -> Result<(), S3Error> {
+        let has_changed = bucket.confirm_caller().await?;
+        let Some(stored) = existing.filter(|_| has_changed).map(|found| &found.version().meta) else { return Ok(()) };
+        let ignored = ignored_headers(bucket.access(), meta, stored);
+        Box::pin(bucket.check_with_stored_tags(&stored.tags, ignored)).await
     }
 
     /// Answers an append without bytes, which leaves `found` as it is.

@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use cairn_bucket_logs::OperationLabel;
 use cairn_catalog::rows::Encryption;
 use cairn_objects::limits::BLOB_BYTES_SCARCE;
 use cairn_objects::{PutRequest, StageTarget, Staged};
@@ -50,7 +51,7 @@ pub(super) async fn unpack(
     // Get the current bucket policy. With an outdated one from the cache, a forbidden object key would be noticed only
     // after other objects have been published.
     bucket.reload_and_authorise().await?;
-    let protection = Protection::checked(exchange, bucket, &put.settings, SentChecksum::of(&put)).await?;
+    let protection = Protection::checked(exchange, bucket, &put.key, &put.settings, SentChecksum::of(&put)).await?;
     let upload = Upload { exchange, bucket, put: &put, protection };
 
     let mut memory = exchange.gateway.archive_memory().room_for(account);
@@ -122,6 +123,7 @@ impl Upload<'_> {
         memory: &mut ArchiveRoom<'_>,
     ) -> Result<StagedFile, S3Error> {
         let mut bucket = self.bucket.authorised_for_archive_file(rights_to_put(self.put, &object.key)).await?;
+        self.protection.check_acl(bucket.exchange(), bucket.access(), &object.key)?;
         let encryption = new_encryption(self.exchange, &mut bucket, &self.put.settings.encryption).await?;
         let objects = self.exchange.gateway.objects();
         let is_inline = size <= objects.settings().inline_bytes() && memory.is_plentiful();
@@ -157,7 +159,9 @@ impl Upload<'_> {
         let mut meta = new_meta(self.bucket, writer, headers, user_metadata, put.tags.clone(), &put.settings);
         meta.encryption = encryption;
         let request = PutRequest { key, precondition: put.precondition.clone(), meta, checksum: None };
+        let line = self.exchange.begin_line(bucket.configuration(), OperationLabel::IndirectPut, &request.key);
         let published = self.protection.publish(&mut bucket, &request, &staged).await;
+        line.end(bucket.configuration(), published.as_ref().map(|_| Some(staged.measured().size)));
         published.map(drop).map_err(|error| error.element("Key", request.key.as_str()))
     }
 }

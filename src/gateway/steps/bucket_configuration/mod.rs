@@ -8,6 +8,7 @@ pub(crate) mod by_id;
 pub(crate) mod compartment;
 pub(crate) mod cors;
 pub(crate) mod default_class;
+pub(crate) mod given_rights;
 pub(crate) mod inventory;
 pub(crate) mod lifecycle;
 pub(crate) mod logging;

@@ -1,8 +1,9 @@
-//! `?policy` and `?policyStatus`: clients get the policy's text back unchanged. Access checks use a compiled form.
+//! `?policy` and `?policyStatus`: clients get the text with the present names of its principals. Access checks use a compiled form.
 
 use std::sync::Arc;
 
 use cairn_iam::check_bucket_policy;
+use cairn_iam::store::Principals;
 use cairn_model::buckets::Bucket;
 use cairn_policy::KeptPolicy;
 use cairn_s3::configuration::{BucketPolicyText, PolicyStatus};
@@ -13,22 +14,27 @@ use cairn_types::record::Record;
 use http::StatusCode;
 
 use super::Change;
-use crate::access::AuthorisedBucket;
+use crate::access::{AuthorisedBucket, require_for_policy};
 use crate::request::Exchange;
 
 /// Returns the policy's text; `None` without a policy.
-pub(crate) fn response(bucket: &Bucket) -> Option<Response> {
-    let kept = KeptPolicy::decode(bucket.document(BucketConfiguration::Policy.parameter())?.clone()).ok()?;
-    BucketPolicyText::parse(kept.text.as_bytes()).ok().map(BucketPolicyText::into_response)
+pub(crate) async fn response(exchange: &Exchange, bucket: &Bucket) -> Result<Option<Response>, S3Error> {
+    let Some(kept) = stored(bucket) else { return Ok(None) };
+    let text = Principals::new(exchange.gateway.model()).show(None, &kept).await?;
+    Ok(Some(BucketPolicyText::shown(text).into_response()))
 }
 
-/// Returns whether the policy makes the bucket public; `None` without a policy.
+fn stored(bucket: &Bucket) -> Option<KeptPolicy> {
+    KeptPolicy::decode(bucket.document(BucketConfiguration::Policy.parameter())?.clone()).ok()
+}
+
+/// Returns whether the policy, or an ACL of OSS with the same effect, makes the bucket public; `None` without either.
 pub(crate) fn status_response(bucket: &Bucket) -> Option<Response> {
-    let is_public = bucket.access.policy.as_ref()?.is_public();
+    let is_public = bucket.access.opens_objects_like_a_policy() || bucket.access.policy.as_ref()?.is_public();
     Some(Response::xml(StatusCode::OK, PolicyStatus { is_public }.to_xml()))
 }
 
-/// Checks a new policy and looks up the users that it names.
+/// Checks a new policy and looks up the users and roles that it names.
 ///
 /// # Errors
 /// `MalformedPolicy` with the reason; `AccessDenied` if the policy is public and the bucket blocks public policies.
@@ -40,7 +46,9 @@ pub(crate) async fn change(
     put: &PutBucketConfiguration,
     document: &[u8],
 ) -> Result<Change, S3Error> {
-    let (kept, policy) = check_bucket_policy(exchange.gateway.model(), authorised.access(), document).await?;
+    let earlier = stored(authorised.configuration()).unwrap_or_default();
+    let (kept, policy) = check_bucket_policy(exchange.gateway.model(), authorised.access(), &earlier, document).await?;
+    require_for_policy(exchange, authorised.access(), &policy)?;
     if policy.tests_address_without_vpc() {
         let bucket = authorised.name().as_str();
         tracing::warn!(

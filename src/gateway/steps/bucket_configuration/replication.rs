@@ -3,7 +3,8 @@
 
 use cairn_catalog::format::OSS_SETTINGS_FORMAT;
 use cairn_model::buckets::{Bucket, QualifiedName};
-use cairn_policy::{Action, BucketAccess, BucketRef, Principal};
+use cairn_model::identity::AdminRight;
+use cairn_policy::{BucketAccess, BucketRef, Principal, Setting};
 use cairn_replication::destinations::{self, Source};
 use cairn_replication::rules::{BaseConfiguration, Rule, Rules};
 use cairn_s3::operation::BucketConfiguration;
@@ -13,8 +14,8 @@ use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::StorageClass;
 
 use super::{Change, unreadable_document};
-use crate::access::{AuthorisedBucket, require_on_all_keys};
-use crate::request::{Caller, Exchange, catalog_failed};
+use crate::access::{AuthorisedBucket, CommonValues, NewSetting};
+use crate::request::{Exchange, catalog_failed};
 use crate::steps::format::require_format;
 
 pub(super) fn stored(bucket: &Bucket) -> Result<Rules, S3Error> {
@@ -38,12 +39,17 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, docum
         address: &replication.address(bucket.qualified_name().namespace.as_str(), bucket.name()),
         region: exchange.gateway.settings().region(),
         settings: &bucket.configuration().settings,
-        is_by_administrator: matches!(&exchange.caller, Caller::Authenticated(identity) if identity.administers()),
+        is_by_administrator: may_replicate_to_remotes(exchange),
         rules: &Rules::of_documents(&bucket.configuration().documents).unwrap_or_default(),
     };
     let rules = destinations::resolve(replication, source, configuration).await?;
-    require_rights_at_destinations(exchange, bucket, &rules.rules).await?;
+    require_given_rights(exchange, bucket, &rules.rules).await?;
     Ok(Change::rules(rules))
+}
+
+fn may_replicate_to_remotes(exchange: &Exchange) -> bool {
+    let right = AdminRight::to_administer("replication/enable");
+    exchange.caller.identity().is_some_and(|caller| caller.require_admin_right(right, &CommonValues(exchange)).is_ok())
 }
 
 /// Adds one rule to those that the bucket has.
@@ -71,7 +77,7 @@ pub(crate) async fn addition(
     let destination = destinations::locate(replication, source, &bucket.access().owner, rule).await?;
     let kept = earlier.rules.len();
     let rules = earlier.with_requested(id, rule, destination)?;
-    require_rights_at_destinations(exchange, bucket, &rules.rules[kept..]).await?;
+    require_given_rights(exchange, bucket, &rules.rules[kept..]).await?;
     Ok(Change::rules(rules))
 }
 
@@ -82,36 +88,50 @@ pub(crate) fn removal_of(bucket: &Bucket, id: &str) -> Result<Change, S3Error> {
     Ok(Change::rules(rules))
 }
 
-/// Checks that the caller has the right to replicate into each destination.
+/// Checks that the caller may read the keys that each new rule selects, and may write them at its destination.
 ///
-/// Replication writes with the rights of the source bucket's owner. Without this check, a caller could use a rule to
+/// Replication works with the rights of the source bucket's owner. Without this check, a caller could use a rule to
 /// borrow those rights. The owning account itself skips the check; its users do not.
-async fn require_rights_at_destinations(
-    exchange: &Exchange,
-    source: &AuthorisedBucket,
-    rules: &[Rule],
-) -> Result<(), S3Error> {
+async fn require_given_rights(exchange: &Exchange, source: &AuthorisedBucket, rules: &[Rule]) -> Result<(), S3Error> {
     let owner = &source.access().owner;
     if matches!(exchange.caller.principal(), Principal::Account { id, .. } if id == owner)
         && exchange.caller.permissions().ceilings.is_empty()
     {
         return Ok(());
     }
-    // A rule for a remote is the decision of an administrator.
-    for rule in rules {
-        if rule.is_to_remote() {
-            continue;
-        }
-        let access = access_at_destination(exchange, source, rule).await?;
-        require_on_all_keys(exchange, Action::ReplicateObject, &access)?;
-        // A rule also needs `ReplicateDelete` if it replicates either of these:
-        // - Delete markers. They are replicated unless the rule disables that; a rule of schema V1 cannot disable it.
-        // - Deletions of a version by its id (`removals`).
-        if rule.s3.delete_markers != Some(Switch::Disabled) || rule.options.removals {
-            require_on_all_keys(exchange, Action::ReplicateDelete, &access)?;
+    let old = stored(source.configuration()).unwrap_or_default().rules;
+    for rule in rules.iter().filter(|rule| !old.iter().any(|old| old.says_the_same_as(rule))) {
+        // A remote is the decision of an administrator, and has no policy here.
+        let destination =
+            if rule.is_to_remote() { None } else { Some(access_at_destination(exchange, source, rule).await?) };
+        for prefix in rule.prefixes() {
+            let read = NewSetting::on_prefix(source.access(), prefix);
+            read.require(exchange, Setting::ReplicationSource)?;
+            if rule.s3.selects_kms_objects() || rule.options.kms_objects {
+                read.require(exchange, Setting::ReplicationOfKmsObjects)?;
+            }
+            destination.iter().try_for_each(|access| require_at_destination(exchange, access, rule, prefix))?;
         }
     }
     Ok(())
+}
+
+fn require_at_destination(
+    exchange: &Exchange,
+    access: &BucketAccess,
+    rule: &Rule,
+    prefix: &str,
+) -> Result<(), S3Error> {
+    let written = NewSetting::on_prefix(access, prefix);
+    written.require(exchange, Setting::Replicas)?;
+    // A rule of schema V1 cannot disable delete markers.
+    if rule.s3.delete_markers != Some(Switch::Disabled) {
+        written.require(exchange, Setting::ReplicatedMarkers)?;
+    }
+    if rule.options.removals {
+        written.require(exchange, Setting::ReplicatedRemovals)?;
+    }
+    NewSetting::on_prefix(access, "").require(exchange, Setting::ReplicatedSymlinks)
 }
 
 /// Returns the access configuration of a rule's destination. For a bucket in another region, only its name is known

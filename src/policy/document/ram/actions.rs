@@ -109,11 +109,11 @@ fn named_by(text: &str) -> ActionSet {
     let text = text.to_ascii_lowercase();
     let pattern = match text.split_once(':') {
         Some(("oss", name)) => Glob::parse(name),
-        Some(("sts" | "kms", _)) | None => return actions_matching(&text),
+        Some(("sts" | "kms" | "cairn", _)) | None => return actions_matching(&text),
         Some(_) => return ActionSet::default(),
     };
     let has_name = |action: &Action| match action.as_str().split_once(':') {
-        Some(("sts" | "kms" | "iam", _)) | None => false,
+        Some(("sts" | "kms" | "iam" | "cairn", _)) | None => false,
         Some((_, name)) => pattern.matches(&name.to_ascii_lowercase()),
     };
     Action::ALL.iter().copied().filter(has_name).chain(matching(OTHER_NAMES, &text)).collect()

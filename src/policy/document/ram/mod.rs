@@ -7,7 +7,7 @@ mod names;
 
 pub(super) use actions::actions;
 pub(super) use conditions::condition;
-pub(super) use names::{RamResource, principals};
+pub(super) use names::{RamResource, principal, principals};
 
 use super::json::Json;
 

@@ -98,7 +98,8 @@ pub(in crate::document) fn principals(json: Json) -> Result<Vec<NamedPrincipal>,
     if named.is_empty() { Err(PolicyError::Empty { name: "Principal".to_owned() }) } else { Ok(named) }
 }
 
-fn principal(text: &str) -> Option<NamedPrincipal> {
+/// Reads one principal in the spelling of RAM or of AWS.
+pub(in crate::document) fn principal(text: &str) -> Option<NamedPrincipal> {
     let Some(rest) = text.strip_prefix("acs:ram::").or_else(|| text.strip_prefix("arn:sts::")) else {
         return parse_canonical(text).or_else(|| NamedPrincipal::parse_aws(text));
     };

@@ -67,7 +67,7 @@ pub(crate) fn key(text: &str) -> ObjectKey {
 pub(crate) fn parse_bucket_policy(document: &str) -> Result<BucketPolicy, PolicyError> {
     let bucket = BucketRef { namespace: "", name: &bucket_name(BUCKET) };
     let mut policy = BucketPolicy::parse(document.as_bytes(), bucket)?;
-    policy.set_user_ids(|arn| Some(user_id(arn.split_once(":user/")?.1)));
+    policy.set_ids(|arn| Some(user_id(arn.split_once(":user/")?.1)));
     Ok(policy)
 }
 

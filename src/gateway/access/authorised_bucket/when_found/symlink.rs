@@ -37,8 +37,12 @@ impl AuthorisedBucket<WhenFound> {
             rights.push(Right::on_object(Action::GetObjectAttributes, &target, None));
         }
         let mut bucket = Self { rights, object_check: WhenFound::default(), ..self.clone() };
-        WhenFound::check_all_rights(&mut bucket).await?;
-        match bucket.open_and_check(&target, None, body).await {
+        let found = match WhenFound::check_all_rights(&mut bucket).await {
+            Ok(()) => bucket.open_and_check(&target, None, body.clone()).await,
+            Err(error) => Err(error),
+        };
+        bucket.log_read(&target, None, &body, found.as_ref());
+        match found {
             Ok(found) if found.version().meta.symlink_target.is_some() => Err(S3ErrorCode::InvalidTargetType.into()),
             Ok(found) => Ok(Admitted { found, link: Some(link) }),
             Err(error) if error.code == S3ErrorCode::NoSuchKey => {
