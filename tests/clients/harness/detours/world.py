@@ -157,6 +157,9 @@ class World:
         self.must(self.owner, Call("DELETE", self.archive, query={"policy": None}))
         reading = self.random.choice([["s3:Get*"], ["s3:GetObject", "s3:GetObjectVersion"]])
         writing = ["s3:PutObject", "s3:DeleteObject", "s3:DeleteObjectVersion"]
+        if self.scenario == FROZEN:
+            # An older replication rule obeys only a Deny that names the actions of replication.
+            writing += ["s3:ReplicateObject", "s3:ReplicateDelete"]
         actions = reading if self.scenario.denied is Denied.READING else writing
         statement = deny(actions, f"arn:aws:s3:::{self.vault}/{DENIED}*")
         self.history.append(f"200 owner: {statement}")
