@@ -3,8 +3,8 @@
 //! Every account can add the same provider, but a call without a role names no account. So only an administrator sets
 //! the default role, and the account `root` stores it.
 
-use cairn_iam::store::{Cursor, HolderKind, Transaction, provider_name};
-use cairn_iam::{ConsoleClient, transact};
+use cairn_iam::store::{Cursor, HolderKind, Provider, Transaction, provider_name};
+use cairn_iam::{ConsoleClient, approve_provider, transact, withdraw_approval};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_model::identity::documents::{DEFAULT_ROLE_KIND, PROVIDER_KIND};
 use cairn_runtime::boxed;
@@ -61,7 +61,14 @@ async fn set_default_role(store: &Transaction, url: &str, arn: Option<String>) -
     Ok(())
 }
 
-/// Adds a provider, or changes the settings that the request names.
+async fn approve(store: &Transaction, provider: &Provider) -> Result<(), AdminError> {
+    let mut root = Transaction::of_root(&store.model).await?;
+    transact!(root, approve_provider(&mut root, &store.account.id, provider).await?);
+    Ok(())
+}
+
+/// Adds a provider, or changes the settings that the request names. Until its account changes the provider, calls to
+/// it do not need `outbound-allow`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetProvider {
@@ -90,7 +97,7 @@ impl Perform for SetProvider {
             None | Some("") => None,
             Some(name) => Some(store.arn_of(&store.holder(HolderKind::Role, name).await?)),
         };
-        transact!(store, {
+        let provider = transact!(store, {
             let before = store.find_provider(&self.url).await?.filter(|provider| provider.url == self.url);
             let mut provider = match before.clone() {
                 Some(provider) => provider,
@@ -104,11 +111,12 @@ impl Perform for SetProvider {
             if before.as_ref() != Some(&provider) {
                 store.put_provider(&provider)?;
             }
+            provider
         });
+        let after_storing = |error: AdminError| error.after("the provider was stored".to_owned());
+        approve(&store, &provider).await.map_err(after_storing)?;
         if self.default_role.is_some() {
-            set_default_role(&store, &self.url, role)
-                .await
-                .map_err(|error| error.after("the provider was stored".to_owned()))?;
+            set_default_role(&store, &self.url, role).await.map_err(after_storing)?;
         }
         describe(&store, &self.url).await
     }
@@ -160,6 +168,8 @@ impl Perform for DeleteProvider {
         if let Some(client) = console_client(&store, &self.url).await? {
             client.remove(&by.model).await?;
         }
+        let mut root = Transaction::of_root(&by.model).await?;
+        transact!(root, withdraw_approval(&mut root, &store.account.id, &self.url).await?);
         transact!(store, store.delete_provider(&store.provider(&self.url).await?));
         Ok(Done {})
     }

@@ -1,9 +1,10 @@
 //! Checks that a request comes from an administrator. The proof is a TLS client certificate with the role `operator`,
-//! or a signature made with an administrator's access key.
+//! or a signature made with an administrator's access key or session. Policies can deny the calls of a session.
 
-use cairn_catalog::rows::AdminMark;
+use cairn_http_server::entrance::Client;
 use cairn_model::Model;
-use cairn_model::admin::{AdminError, ProvenSender, SERVICE, SignatureRules};
+use cairn_model::admin::{AdminError, PATH_PREFIX, ProvenSender, SERVICE, SignatureRules};
+use cairn_model::identity::{AdminRight, AdminValues};
 use cairn_model::kms::ROOT_ACCOUNT;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
 use cairn_s3::payload::BodyProof;
@@ -16,10 +17,9 @@ use sha2::{Digest, Sha256};
 
 use crate::route::Right;
 
-/// Names the sender of a request from the console, for the log. The console puts it into the request's extensions.
+/// Marks a request from the console, for the log. The console puts it into the request's extensions.
 #[derive(Clone)]
 pub struct ConsoleVisitor {
-    pub address: std::net::IpAddr,
     pub request_id: String,
 }
 
@@ -89,20 +89,20 @@ async fn verify_signature(
         return Err(denied("the signature does not cover the body"));
     }
     model.identities().note_use(&identity);
-    match (identity.admin_mark(), identity.principal().account()) {
-        (Some(AdminMark::Viewer), _) if right != Right::Viewer => {
-            Err(denied("this needs an administrator, not a viewer"))
-        }
-        (Some(_), Some((account, _))) => {
-            let key = identity.key().map(|key| format!("access key {}", key.id));
-            let mut credential = key.or_else(|| identity.principal().arn()).unwrap_or_default();
-            if let Some(ConsoleVisitor { address, request_id }) = parts.extensions.get() {
-                credential += &format!(" in the console at {address}, request {request_id}");
-            }
-            Ok(ProvenSender::new(&account.digits, credential))
-        }
-        _ => Err(denied("the access key is not an administrator's")),
+    let operation = parts.uri.path().trim_start_matches(PATH_PREFIX);
+    let right = match right {
+        Right::Everybody | Right::Viewer => AdminRight::to_view(operation),
+        Right::Administrator => AdminRight::to_administer(operation),
+    };
+    let client: Client = *parts.extensions.get().expect("the admin port and the console name the client");
+    identity.require_admin_right(right, &AdminValues { caller: &identity, client, headers: &parts.headers, now })?;
+    let (account, _) = identity.principal().account().expect("an administrator has an account");
+    let key = identity.key().map(|key| format!("access key {}", key.id));
+    let mut credential = key.or_else(|| identity.principal().arn()).unwrap_or_default();
+    if let Some(ConsoleVisitor { request_id }) = parts.extensions.get() {
+        credential += &format!(" in the console at {}, request {request_id}", client.address);
     }
+    Ok(ProvenSender::new(&account.digits, credential))
 }
 
 fn denied(reason: &str) -> AdminError {

@@ -118,7 +118,7 @@ impl AdminPort {
         }
         let (arrived, answered) = (Notify::new(), Notify::new());
         let service = service_fn(|request| async {
-            let Some(request) = self.read_request(request, certificate.as_ref()).await else {
+            let Some(request) = self.read_request(request, client, certificate.as_ref()).await else {
                 return Ok::<_, Infallible>(Response::from(failed(&AdminError::BadBody)).map(Full::new));
             };
             arrived.notify_one();
@@ -167,10 +167,12 @@ impl AdminPort {
     async fn read_request(
         &self,
         request: Request<Incoming>,
+        client: Client,
         certificate: Option<&ClientCertificate>,
     ) -> Option<Request<Bytes>> {
         let (mut parts, body) = request.into_parts();
         let body = read_body(body).await?;
+        parts.extensions.insert(client);
         if let Some(certificate) = certificate {
             parts.extensions.insert(ShownCertificate::check(certificate, &parts.headers));
         }

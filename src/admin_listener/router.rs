@@ -40,6 +40,7 @@ impl AdminRouter {
         Self(ROUTES.iter().fold(router, |router, route| router.route_service(route.path, service(Some(route)))))
     }
 
+    /// The extensions of `request` must hold its `Client`, whose address and TLS the policies test.
     #[boxed]
     pub async fn answer(self, request: Request<Bytes>) -> Response<Bytes> {
         let Ok(response) = self.0.oneshot(request.map(Body::from)).await;

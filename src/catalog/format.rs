@@ -95,6 +95,21 @@ pub const KEY_ROTATION_FORMAT: FormatNumber = FormatNumber(3);
 /// From this format on, the shards remember which versions a tier has lost.
 pub const TIER_LOSSES_FORMAT: FormatNumber = FormatNumber(3);
 
+/// The first format in which an account may have a public access block.
+pub const ACCOUNT_BLOCK_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, the account `root` records the OIDC providers that an administrator has set.
+pub const APPROVED_PROVIDERS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, policies may have the condition keys that `cairn_policy::key_of_format_3` finds.
+pub const CONDITION_KEYS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, policies hold the unique ids of roles, and session tokens those of managed policies.
+pub const STRICT_IDS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, the settings of the LDAP directory can name several servers.
+pub const LDAP_SERVERS_FORMAT: FormatNumber = FormatNumber(3);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

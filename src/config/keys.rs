@@ -151,7 +151,7 @@ const KEYS: &[Key] = &[
             "outbound-allow",
             DATA_PATH,
             "`public`, addresses or networks",
-            "what a URL may reach if an account has chosen it, such as that of an OIDC provider or an `NS:` webhook",
+            "what a URL may reach if a tenant has chosen it, such as that of a mirror rule, callback or `NS:` webhook",
         ),
     ),
     one(
@@ -243,6 +243,16 @@ const KEYS: &[Key] = &[
             S3,
             "true or false",
             "whether signatures and new buckets may name any region; otherwise only the cluster's own",
+        ),
+    ),
+    with_default(
+        "true",
+        one(
+            "acl-sharing",
+            S3,
+            "true or false",
+            "whether a request may share a bucket or an object through an ACL; otherwise an upload with such an ACL \
+             stays private, as on MinIO; stored ACLs always apply",
         ),
     ),
     many(

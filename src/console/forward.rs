@@ -54,8 +54,8 @@ pub(crate) async fn to_admin(call: Called) -> Answer {
     let uri = call.head.uri.path_and_query().map_or("", |uri| uri.as_str()).replacen("/api/admin/", PATH_PREFIX, 1);
     let mut request = request(&call, &call.head.method, &uri, &[])?;
     *request.body_mut() = call.visit.read_body(REQUEST_BYTES_MAX).await?;
-    let visitor = ConsoleVisitor { address: call.visit.client.address, request_id: call.visit.request_id().to_owned() };
-    request.extensions_mut().insert(visitor);
+    request.extensions_mut().insert(call.visit.client);
+    request.extensions_mut().insert(ConsoleVisitor { request_id: call.visit.request_id().to_owned() });
     Ok(call.shared.admin.clone().answer(sign(&call, &signer, request)?).await.map(Body::from))
 }
 
@@ -66,7 +66,8 @@ pub(crate) async fn from_loopback(call: Called) -> Answer {
             "This port serves this route only to loopback. Use the port of admin-listen.",
         ));
     }
-    let request = Request::from_parts(call.head.clone(), call.visit.read_body(REQUEST_BYTES_MAX).await?);
+    let mut request = Request::from_parts(call.head.clone(), call.visit.read_body(REQUEST_BYTES_MAX).await?);
+    request.extensions_mut().insert(call.visit.client);
     let mut response = call.shared.admin.clone().answer(request).await;
     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     Ok(response.map(Body::from))

@@ -5,18 +5,20 @@ use cairn_catalog::query::FindAccount;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::AliasKind;
 use cairn_metadata::{MetadataError, Route};
+use cairn_model::admin::AdminError;
 use cairn_model::failover::require_format_of_copy;
 use cairn_model::identity::documents::policy_needs_format_2;
 use cairn_model::limits::CATALOG_WAIT_MAX;
-use cairn_model::{Model, log_and_convert, refusal_by_format};
-use cairn_policy::{BucketAccess, BucketPolicy, KeptPolicy, KeptUser, NamedPrincipal, PolicyError};
+use cairn_model::{Model, log_and_convert, refusal_by_format, require_format_of_key};
+use cairn_policy::{BucketAccess, BucketPolicy, KeptPolicy, NamedPrincipal, PolicyError, key_of_format_3};
 use cairn_runtime::boxed;
 use cairn_s3::configuration::BucketPolicyText;
 use cairn_s3::{S3Error, S3ErrorCode};
 
-use crate::store::{find_user_id, is_misspelled_role};
+use crate::store::Principals;
 
-/// Checks a new policy and looks up the users that it names. Returns the stored and the compiled form.
+/// Checks the policy that replaces `earlier`, and looks up the users and roles that it names. Returns the stored and
+/// the compiled form.
 ///
 /// # Errors
 /// `MalformedPolicy` with the reason; `AccessDenied` if the policy is public and the bucket blocks public policies.
@@ -24,10 +26,12 @@ use crate::store::{find_user_id, is_misspelled_role};
 pub async fn check_bucket_policy(
     model: &Model,
     access: &BucketAccess,
+    earlier: &KeptPolicy,
     document: &[u8],
 ) -> Result<(KeptPolicy, BucketPolicy), S3Error> {
     let text = BucketPolicyText::parse(document)?;
-    let mut kept = KeptPolicy { text: text.as_str().to_owned(), users: Vec::new() };
+    let mut principals = Principals::new(model);
+    let mut kept = principals.take_over(None, earlier, text.as_str()).await?;
     let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
     if let Some(error) = refusal_by_format(model, document).await.map_err(|error| log_and_convert(&error))? {
         return Err(malformed(&error));
@@ -35,8 +39,19 @@ pub async fn check_bucket_policy(
     if policy_needs_format_2(document) {
         require_format_of_copy(model, &access.owner, IAM_FORMAT).await?;
     }
-    kept.users = find_named_users(model, &policy).await?;
-    // Compile again, so that the policy refers to its users by their ids.
+    if let Some(key) = key_of_format_3(document) {
+        require_format_of_key(model, &access.owner, &key).await?;
+    }
+    for principal in policy.named_principals() {
+        if let Some(text) = missing_account(model, principal).await? {
+            return Err(malformed(&PolicyError::Principal { text }));
+        }
+    }
+    principals.bind(None, earlier, &mut kept).await.map_err(|error| match error {
+        AdminError::BadPolicy(error) => malformed(&error),
+        other => other.into(),
+    })?;
+    // Compile again, so that the policy refers to its users and roles by their ids.
     let policy = kept.compile(access.names()).map_err(|error| malformed(&error))?;
     if policy.is_blocked_by(access.public_access_block) {
         return Err(S3ErrorCode::AccessDenied.into());
@@ -44,57 +59,21 @@ pub async fn check_bucket_policy(
     Ok((kept, policy))
 }
 
-/// Checks that every principal in the policy exists, and returns the users among them.
-async fn find_named_users(model: &Model, policy: &BucketPolicy) -> Result<Vec<KeptUser>, S3Error> {
-    let mut users = Vec::new();
-    for principal in policy.named_principals() {
-        match find_principal(model, principal).await? {
-            Found::User(user) => users.push(user),
-            Found::NeedsNoId => {}
-            Found::Missing(text) => return Err(malformed(&PolicyError::Principal { text })),
-        }
-    }
-    Ok(users)
-}
-
 fn malformed(error: &PolicyError) -> S3Error {
     S3Error::with_message(S3ErrorCode::MalformedPolicy, error.to_string())
 }
 
-/// The result of looking up a principal that a policy names.
-enum Found {
-    User(KeptUser),
-    /// The policy stores ids only for users. This is an existing account, everyone, a role or a service.
-    NeedsNoId,
-    /// A principal that does not exist. The policy is refused, because a user created later with that name would
-    /// otherwise get the rights.
-    Missing(String),
-}
-
-async fn find_principal(model: &Model, principal: &NamedPrincipal) -> Result<Found, S3Error> {
-    match principal {
-        NamedPrincipal::Session(arn) if is_misspelled_role(model, arn).await? => Ok(Found::Missing(arn.clone())),
-        NamedPrincipal::Everyone
-        | NamedPrincipal::Service(_)
-        | NamedPrincipal::Session(_)
-        | NamedPrincipal::Federated(_) => Ok(Found::NeedsNoId),
-        NamedPrincipal::Account(number) => {
-            let find = FindAccount { kind: AliasKind::Number, name: number.to_string(), ..FindAccount::default() };
-            let exists = account_exists(model, find).await?;
-            Ok(if exists { Found::NeedsNoId } else { Found::Missing(format!("arn:aws:iam::{number}:root")) })
-        }
-        NamedPrincipal::Canonical(id) => {
-            let exists = account_exists(model, FindAccount { id: id.clone(), ..FindAccount::default() }).await?;
-            Ok(if exists { Found::NeedsNoId } else { Found::Missing(id.digits.clone()) })
-        }
-        NamedPrincipal::User { .. } => {
-            let arn = principal.user_arn().unwrap_or_default();
-            Ok(match find_user_id(model, &arn).await? {
-                Some(user_id) => Found::User(KeptUser { arn, user_id }),
-                None => Found::Missing(arn),
-            })
-        }
-    }
+/// Returns the name of a principal that is an account which does not exist.
+async fn missing_account(model: &Model, principal: &NamedPrincipal) -> Result<Option<String>, S3Error> {
+    let (find, text) = match principal {
+        NamedPrincipal::Account(number) => (
+            FindAccount { kind: AliasKind::Number, name: number.to_string(), ..FindAccount::default() },
+            format!("arn:aws:iam::{number}:root"),
+        ),
+        NamedPrincipal::Canonical(id) => (FindAccount { id: id.clone(), ..FindAccount::default() }, id.digits.clone()),
+        _ => return Ok(None),
+    };
+    Ok((!account_exists(model, find).await?).then_some(text))
 }
 
 async fn account_exists(model: &Model, find: FindAccount) -> Result<bool, S3Error> {

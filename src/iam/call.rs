@@ -82,7 +82,7 @@ impl RequestContext for CallValues<'_> {
             (Fact::PermissionsBoundary, _) => Values::of(self.boundary.as_deref()),
             (Fact::Claim(_) | Fact::FederatedProvider, Some(token)) => token.values(key),
             // A signature on such a call must not lend its tags to the web identity.
-            (Fact::PrincipalTag | Fact::TokenIssueTime, Some(_)) => Values::Absent,
+            (Fact::PrincipalTag | Fact::TokenIssueTime | Fact::MultiFactorAuth, Some(_)) => Values::Absent,
             _ => self.request.map(|request| request.values(key)).unwrap_or_default(),
         }
     }

@@ -127,6 +127,9 @@ impl RequestContext for Simulation {
             (None, Fact::CurrentTime) => Values::One(Value::Time(self.now)),
             (None, Fact::EpochTime) => Values::One(Value::Number(self.now.seconds())),
             (None, Fact::IsService) => Values::One(Value::Bool(false)),
+            (None, Fact::MultiFactorAuth) if matches!(self.permissions.principal, Principal::Session(_)) => {
+                Values::One(Value::Bool(false))
+            }
             (None, _) => Values::Absent,
         }
     }

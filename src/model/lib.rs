@@ -20,6 +20,7 @@
 //! S3 operations (`cairn-gateway`), admin operations (`cairn-admin`), and calls between regions (`cairn-regions`).
 
 mod account_names;
+mod accounts;
 pub mod admin;
 pub mod buckets;
 mod cluster_key;
@@ -33,6 +34,7 @@ mod generic_error;
 pub mod identity;
 pub mod key_history;
 pub mod kms;
+pub mod lasting;
 pub mod ldap;
 pub mod limits;
 mod model;
@@ -48,10 +50,11 @@ mod upgrade;
 pub mod usage;
 
 pub use account_names::{AccountNames, KnownAccount};
+pub use accounts::{AccountStanding, Accounts, set_account_block};
 pub use cluster_key::{ClusterKey, SecretOwner, UnreadableSecret, WrongClusterKey};
 pub use generic_error::{Chain, log_and_convert};
 pub use model::{Components, MakeLink, Model};
-pub use policy_format::refusal_by_format;
+pub use policy_format::{refusal_by_format, require_format_of_key};
 pub use settings::{EncryptAll, InsecureSseC, ModelSettings};
 pub use single_key::{ClusterKeyError, SingleKey};
 pub use upgrade::unfinished_upgrade;

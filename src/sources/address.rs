@@ -138,7 +138,9 @@ impl Sources {
             SourceAddress::Azure(name) => Arc::new(AzureSource::new(context, remotes.clone(), name)),
             SourceAddress::Folder(path) => Arc::new(self.folder(path)?),
             SourceAddress::HttpList(list) => {
-                let client = WebClient::new(context, Some(self.outbound_allow.clone()));
+                // The lines of a file are the administrator's. Those of a list with a URL are chosen by its server.
+                let is_served = !list.wrapped_url.is_empty();
+                let client = WebClient::new(context, is_served.then(|| self.outbound_allow.clone()));
                 Arc::new(UrlList::new(context, self.list_file(list)?, client))
             }
             SourceAddress::Web(url) => Arc::new(WebOrigin::new(context, Url::parse(url).map_err(unavailable)?)),

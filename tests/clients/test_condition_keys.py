@@ -9,6 +9,7 @@ import pytest
 from harness.accounts import Refused, admin_cli, new_account, random_name
 from harness.errors import refused
 from harness.forms import body_of, post
+from harness.identity import temporary
 from harness.kept_data import FOLDER, restore
 from harness.raw_http import send
 from harness.signing import plain
@@ -402,6 +403,41 @@ def test_creating_a_policy_warns_if_it_relies_on_the_dialect_of_minio(store, acc
     warning = create("b/*")
     assert warning.startswith("warning: ") and warning.endswith("add the resource arn:aws:s3:::b\n")
     assert create("b/*", "b") == ""
+
+
+def unsigned_get(store, bucket):
+    return send(store.address, plain("GET", f"/{bucket}/k", store.host)).status
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        {"StringEquals": {"aws:PrincipalAccount": "anonymous"}},
+        {"StringEquals": {"aws:userid": "anonymous"}},
+        {"Null": {"aws:PrincipalIsAWSService": "true"}, "Bool": {"aws:ViaAWSService": "false"}},
+    ],
+)
+def test_a_condition_can_single_out_unsigned_requests(store, s3, bucket, account, condition):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"text")
+    set_policy(s3, bucket, rule(bucket, "Allow", "s3:GetObject"), rule(bucket, "Deny", "s3:GetObject", condition))
+    assert unsigned_get(store, bucket) == 403
+    account.client(store).get_object(Bucket=bucket, Key="k")
+
+
+def test_a_grant_to_the_anonymous_caller_is_public(s3, bucket):
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"BlockPublicPolicy": True})
+    with denied():
+        set_policy(s3, bucket, rule(bucket, "Allow", "s3:GetObject", {"StringEquals": {"aws:userid": "anonymous"}}))
+
+
+def test_only_temporary_credentials_are_known_to_lack_a_second_factor(store, s3, bucket, account):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"text")
+    without = rule(bucket, "Deny", "s3:GetObject", {"Bool": {"aws:MultiFactorAuthPresent": "false"}})
+    set_policy(s3, bucket, rule(bucket, "Allow", "s3:GetObject"), without)
+    account.client(store).get_object(Bucket=bucket, Key="k")
+    assert unsigned_get(store, bucket) == 200
+    with denied():
+        temporary(account.client(store, "sts").get_session_token()).client(store).get_object(Bucket=bucket, Key="k")
 
 
 @pytest.mark.faults

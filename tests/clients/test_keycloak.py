@@ -53,7 +53,6 @@ def test_a_user_of_keycloak_signs_in_before_and_after_its_key_is_rotated(own_ser
     ann["credentials"] = [{"type": "password", "value": PASSWORD}]
     client = {"clientId": "cairn", "publicClient": True, "directAccessGrantsEnabled": True}
     keycloak.create("realms", realm="staff", enabled=True, users=[ann], clients=[client])
-    own_server.extra = ["--outbound-allow", "127.0.0.1"]
     sales = Tenant(own_server.start(), admin_cli(own_server).account("sales"))
     names = {"login.example.org": keycloak.host, "501627895812": sales.account.account_id}
     environment = admin_environment(own_server) | {"HOME": str(tmp_path)}

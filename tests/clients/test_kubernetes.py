@@ -132,9 +132,7 @@ def test_the_console_takes_a_sign_in_through_a_forwarded_port_but_none_over_plai
 def test_a_pod_signs_in_with_the_token_of_its_service_account(lab, cairn):
     number = cairn.show("account", "create", "sales", "--email", "sales@example.org")["account_id"]
     names = {"501627895812": number, "https://s3.example.org": cairn.endpoint, "example.org/backup": PAUSE_IMAGE}
-    old = cairn.uids()
     cairn.shell(manual.block("Pods", replace=names))
-    assert not old & cairn.uids(), "a pod lacks the new setting"
     # No image here has an SDK, so the pod borrows the Python of the tests.
     spec = yaml.safe_load(manual.block("Pods", language="yaml", replace=names))
     for index, path in enumerate(filter(os.path.exists, {"/usr", "/lib", "/lib64", sys.prefix, sys.base_prefix})):

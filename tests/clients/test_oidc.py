@@ -10,13 +10,16 @@ from types import SimpleNamespace
 import pytest
 from minio.credentials import WebIdentityProvider
 
+from harness.accounts import admin_cli, random_name
 from harness.clients.go_sdk import GoSdk
 from harness.clients.java_sdk import JavaSdk
 from harness.errors import refused
-from harness.identity import Temporary, Tenant, allow, code_of, temporary, trusting
+from harness.identity import Temporary, Tenant, allow, code_of, policy, tags, temporary, trusting
+from harness.kept_data import FOLDER, restore
 from harness.processes import clean_environment, run
 from harness.regions import SmallServer
 from harness.sign_on import PrivateAuthority, Provider, SigningKey, encoded
+from harness.waiting import wait_until
 
 pytestmark = pytest.mark.xdist_group("oidc")
 TAGS = "https://aws.amazon.com/tags"
@@ -80,6 +83,30 @@ def test_policies_see_the_claims_and_the_tags(web, provider):
         assert ["w" in web.rights(session, key) for key in ("ann", "red", "bob")] == [True, True, False]
 
 
+def test_azp_counts_in_place_of_aud(web, provider):
+    assert code_of(web.sign_in, token=provider.token(azp="1157")) == "InvalidIdentityToken"
+    web.admin("provider", "set", provider.url, "--client-id", "cairn", "--client-id", "1157")
+    assert code_of(web.sign_in, token=provider.token(azp="1157")) == "AccessDenied"
+    condition = {"StringEquals": {f"{provider.name}:aud": "1157", f"{provider.name}:oaud": "cairn"}}
+    role = web.role("app", trust=trusting(web.provider_arn, "sts:*", "Federated", Condition=condition))
+    codes = [code_of(web.sign_in, token=provider.token(azp="1157", aud=aud), role=role) for aud in ("cairn", "1157")]
+    assert codes == [None, "AccessDenied"]
+
+
+def test_policies_see_an_email_address_unless_the_provider_calls_it_unverified(web, provider):
+    condition = {"StringLike": {f"{provider.name}:email": "*@example.org"}}
+    trust = trusting(web.provider_arn, "sts:*", "Federated", Condition=condition)
+    role = web.role(
+        "staff", allow("s3:PutObject", f"arn:aws:s3:::{web.bucket}/${{{provider.name}:email}}"), trust=trust
+    )
+    for verified in (True, "true", None):
+        session = web.sign_in(provider.token(email="ann@example.org", email_verified=verified), role)
+        assert [web.rights(session, key) for key in ("ann@example.org", "bob@example.org")] == ["w", ""]
+    for email, verified in [("ann@example.org", False), ("ann@example.org", "false"), ("ann@other.test", True)]:
+        token = provider.token(email=email, email_verified=verified)
+        assert code_of(web.sign_in, token=token, role=role) == "AccessDenied"
+
+
 def test_a_bad_web_token_gets_its_error_and_is_in_no_log(web, provider, keys):
     good = provider.token()
     head, claims, signature = good.split(".")
@@ -134,19 +161,88 @@ def test_known_keys_work_while_the_provider_fails(web, provider, fault):
 
 def test_a_private_authority_must_be_named_by_its_file_or_its_thumbprint(web, provider, authority):
     web.admin("provider", "set", provider.url, "--authority", "")
-    right = hashlib.sha1(ssl.PEM_cert_to_DER_cert(authority.pem.read_text())).hexdigest()
-    for thumbprint, code in {"0" * 40: "IDPCommunicationError", right: None}.items():
+    for thumbprint, code in {"0" * 40: "IDPCommunicationError", thumbprint_of(authority): None}.items():
         request = {"OpenIDConnectProviderArn": web.provider_arn, "ThumbprintList": [thumbprint]}
         web.iam.update_open_id_connect_provider_thumbprint(**request)
         assert code_of(web.sign_in, token=provider.token()) == code
 
 
-@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
-def test_by_default_a_provider_on_loopback_is_not_called(store, provider, authority, host):
-    provider.url = provider.url.replace("127.0.0.1", host)
+def thumbprint_of(authority):
+    return hashlib.sha1(ssl.PEM_cert_to_DER_cert(authority.pem.read_text())).hexdigest()
+
+
+def create_through_iam(iam, provider, authority):
+    settings = {"ClientIDList": ["cairn"], "ThumbprintList": [thumbprint_of(authority)]}
+    return iam.create_open_id_connect_provider(Url=provider.url, **settings)["OpenIDConnectProviderArn"]
+
+
+def assert_not_called(web, provider):
+    provider.requests.clear()
     with refused(400, "IDPCommunicationError") as caught:
-        WebTenant(store, provider, authority).sign_in(provider.token())
+        web.sign_in(provider.token())
     assert caught.match("outbound-allow") and provider.requests == []
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_by_default_the_provider_of_a_tenant_on_loopback_is_not_called(store, provider, authority, host):
+    provider.url = provider.url.replace("127.0.0.1", host)
+    web = WebTenant(store, provider, authority)
+    web.iam.delete_open_id_connect_provider(OpenIDConnectProviderArn=web.provider_arn)
+    create_through_iam(web.iam, provider, authority)
+    assert_not_called(web, provider)
+
+
+def test_the_provider_of_an_administrator_needs_outbound_allow_only_once_a_tenant_changes_it(
+    store, provider, authority
+):
+    web = WebTenant(store, provider, authority)
+    named = {"OpenIDConnectProviderArn": web.provider_arn}
+    web.iam.tag_open_id_connect_provider(**named, Tags=tags(team="red"))
+    assert web.rights(web.sign_in(provider.token())) == "r"
+
+    other = WebTenant(store, provider, authority)
+    other.admin("provider", "delete", provider.url)
+    create_through_iam(other.iam, provider, authority)
+    assert_not_called(other, provider)
+
+    web.iam.add_client_id_to_open_id_connect_provider(**named, ClientID="more")
+    assert_not_called(web, provider)
+    web.admin("provider", "set", provider.url)
+    assert web.rights(web.sign_in(provider.token())) == "r"
+
+
+def test_an_administrator_can_set_a_provider_through_iam(store, provider, authority):
+    iam = store.client("iam")
+    trust = trusting(create_through_iam(iam, provider, authority), "sts:*", "Federated")
+    role = iam.create_role(RoleName=random_name("web"), AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    request = {"RoleArn": role, "RoleSessionName": "web", "WebIdentityToken": provider.token()}
+    assert code_of(store.client("sts").assume_role_with_web_identity, **request) is None
+
+
+@pytest.mark.faults
+def test_the_exemption_and_the_new_claims_wait_for_the_end_of_the_upgrade(own_server, provider, authority):
+    restore(own_server, FOLDER / "format-2")
+    web = WebTenant(own_server.start(), provider, authority)
+    assert_not_called(web, provider)
+    condition = {"StringLike": {f"{provider.name}:email": "*@example.org"}}
+    statement = allow("s3:GetObject", web.objects, Condition=condition)
+    trust = trusting(web.provider_arn, "sts:*", "Federated", Condition=condition)
+    changes = [
+        lambda: web.role("staff", trust=trust),
+        lambda: web.policy("staff", statement),
+        lambda: web.iam.put_role_policy(RoleName="web", PolicyName="more", PolicyDocument=policy(statement)),
+        lambda: web.set_bucket_policy(statement | {"Principal": "*"}),
+    ]
+    assert [code_of(change) for change in changes] == ["NotImplemented"] * 4
+
+    own_server.stop()
+    own_server.extra = ["--finish-upgrade-after", "0s"]
+    own_server.start()
+    wait_until(lambda: code_of(changes[0]) is None, "the upgrade is finished")
+    assert [code_of(change) for change in changes[1:]] == [None] * 3
+    assert_not_called(web, provider)
+    admin_cli(own_server).call("provider", "set", provider.url, "--account", web.account.account_id)
+    assert web.rights(web.sign_in(provider.token())) == "r"
 
 
 @pytest.mark.parametrize("field", ["issuer", "jwks_uri"])

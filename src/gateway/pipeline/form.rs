@@ -41,7 +41,7 @@ pub(super) async fn serve_form(
 
     let Authenticated { caller, signature, .. } = authenticate_form(gateway, &fields).await?;
     incoming.report_caller(&caller);
-    incoming.arrival.admit()?;
+    incoming.arrival.admit().await?;
     if matches!(caller, Caller::Authenticated(_)) {
         file.note_authenticated();
     }
@@ -55,6 +55,7 @@ pub(super) async fn serve_form(
     if fields.dialect != facts.head().dialect {
         Arc::make_mut(&mut facts.parts).extensions.insert(fields.dialect);
     }
+    facts.keys.has_callback = posted.put.callback.is_some();
     facts.overrides = ConditionOverrides {
         tags: Some(posted.put.tags.clone()),
         form: Some(posted.headers),

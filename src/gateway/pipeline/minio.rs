@@ -7,10 +7,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_catalog::rows::AdminMark;
+use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{RequestBody, ResponseBody};
 use cairn_iam::limits::MINIO_BODY_BYTES_MAX;
 use cairn_iam::minio::{AdminCall, Route};
-use cairn_model::identity::Identity;
+use cairn_model::identity::{AdminRight, AdminValues, Identity};
 use cairn_s3::auth::{AuthScheme, Service};
 use cairn_s3::payload::BodyProof;
 use cairn_s3::response::ResponseHead;
@@ -90,12 +92,14 @@ impl MinioCall {
     pub(super) async fn answer(
         self,
         gateway: &Gateway,
+        client: Client,
         head: &RequestHead<'_>,
         body: &mut RequestBody,
         caller_slot: &CallerSlot,
     ) -> Result<Answer, S3Error> {
         if let Self::Identity(route) = self {
-            let (administrator, proof) = authenticate_administrator(gateway, head, caller_slot).await?;
+            let (administrator, proof) =
+                authenticate_administrator(gateway, client, head, &route.rights(), caller_slot).await?;
             body.note_authenticated();
             let proof = proof.ok_or_else(|| denied("An admin call needs Signature Version 4 over its body"))?;
             let plan = DocumentPlan {
@@ -117,7 +121,7 @@ impl MinioCall {
             return Err(S3Error::with_message(S3ErrorCode::NotImplemented, REFUSAL));
         };
         if page == MinioPage::Info {
-            authenticate_administrator(gateway, head, caller_slot).await?;
+            authenticate_administrator(gateway, client, head, &[AdminRight::to_view("status")], caller_slot).await?;
         }
         let (parts, body) = pages.page(page).await.into_parts();
         Ok(Answer {
@@ -156,7 +160,9 @@ fn health_check(path: &str, head: &RequestHead<'_>) -> Option<MinioPage> {
 /// Returns the administrator, and the hash of the body if the signature covers the body and the query.
 async fn authenticate_administrator(
     gateway: &Gateway,
+    client: Client,
     head: &RequestHead<'_>,
+    rights: &[AdminRight<'_>],
     caller_slot: &CallerSlot,
 ) -> Result<(Arc<Identity>, Option<BodyProof>), S3Error> {
     let Authenticated { caller, signature, proof } = authenticate(gateway, head, Service::S3).await?;
@@ -168,10 +174,14 @@ async fn authenticate_administrator(
     }
     let covers_all =
         signature.is_some_and(|facts| facts.scheme == AuthScheme::HeaderV4) && matches!(proof, BodyProof::Sha256(_));
-    match caller {
-        Caller::Authenticated(identity) if identity.administers() => Ok((identity, covers_all.then_some(proof))),
-        _ => Err(denied("The access key is not an administrator's")),
-    }
+    let administrator = match caller {
+        Caller::Authenticated(identity) if identity.admin_mark() == Some(AdminMark::Admin) => identity,
+        _ => return Err(denied("The access key is not an administrator's")),
+    };
+    let now = gateway.context().clock.wall();
+    let values = AdminValues { caller: &administrator, client, headers: head.headers, now };
+    rights.iter().try_for_each(|right| administrator.require_admin_right(*right, &values))?;
+    Ok((administrator, covers_all.then_some(proof)))
 }
 
 fn denied(message: &'static str) -> S3Error {

@@ -81,7 +81,7 @@ pub(super) async fn answer_numbered(
     }
     if let Some(call) = MinioCall::of(&gateway, &RequestHead::of(&parts)) {
         let report = responder.begin_report(&mut parts, call.name());
-        let mut answer = Box::pin(responder.answer_minio(call, &parts, &mut body, report.caller_slot())).await;
+        let mut answer = Box::pin(responder.answer_minio(call, client, &parts, &mut body, report.caller_slot())).await;
         add_default_headers(&gateway, &RequestHead::of(&parts), &mut answer);
         return responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());
     }
@@ -222,11 +222,12 @@ impl Responder<'_> {
     async fn answer_minio(
         &self,
         call: MinioCall,
+        client: Client,
         parts: &Parts,
         body: &mut RequestBody,
         caller_slot: &CallerSlot,
     ) -> Answer {
-        call.answer(self.gateway, &RequestHead::of(parts), body, caller_slot).await.unwrap_or_else(|error| {
+        call.answer(self.gateway, client, &RequestHead::of(parts), body, caller_slot).await.unwrap_or_else(|error| {
             self.log_refusal(parts, call.name(), caller_slot.get().map(|known| &known.caller), &error);
             self.refuse(parts, &error, ErrorFormat::Minio)
         })
@@ -318,7 +319,16 @@ pub(super) enum ErrorFormat {
 
 impl ErrorFormat {
     fn of(parsed: &Result<S3Request, S3Error>) -> Self {
-        if matches!(parsed, Ok(S3Request { operation: Operation::Sts(_), .. })) { Self::Sts } else { Self::S3 }
+        match parsed.as_ref().map(|request| &request.operation) {
+            // Like STS, S3 Control wraps its errors in `ErrorResponse`.
+            Ok(
+                Operation::Sts(_)
+                | Operation::GetAccountPublicAccessBlock(_)
+                | Operation::PutAccountPublicAccessBlock(_)
+                | Operation::DeleteAccountPublicAccessBlock(_),
+            ) => Self::Sts,
+            _ => Self::S3,
+        }
     }
 }
 

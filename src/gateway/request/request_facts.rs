@@ -42,6 +42,8 @@ pub(crate) struct OperationKeys {
     pub(crate) creates_object: Option<bool>,
     /// Whether a copy replaces the metadata. OSS's copy onto itself can do so without a directive.
     pub(crate) replaces_metadata: bool,
+    /// The value of `cairn:Callback`.
+    pub(crate) has_callback: bool,
 }
 
 /// The settings of a multipart upload, in the form in which a request would send them.

@@ -25,7 +25,7 @@ use cairn_runtime::{Clock, Instant};
 use cairn_tls::{Greeted, HttpsAcceptor, LinkAcceptor};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
-pub use client::Client;
+pub use client::{Client, TlsVersion};
 pub use proxies::{ProxyReport, TrustedProxies};
 
 use crate::limits::{FIRST_READ_BYTES, HANDSHAKE_MAX};

@@ -27,7 +27,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use self::tags::Tagged;
 use crate::call::{CallValues, QueryCall};
 use crate::store::HolderKind::{Group, Role, User};
-use crate::store::{Touched, Transaction};
+use crate::store::{Principals, Touched, Transaction};
 use crate::{Parameters, transact};
 
 type Outcome = Result<(), AdminError>;
@@ -38,6 +38,7 @@ struct Call<'a> {
     parameters: &'a Parameters,
     caller: &'a Identity,
     store: &'a mut Transaction,
+    principals: Principals,
     values: CallValues<'a>,
     /// The first resource on which a right was checked.
     resource: Option<String>,
@@ -63,7 +64,7 @@ pub(crate) async fn answer(model: &Model, call: QueryCall<'_>) -> Result<(&'stat
     }
     let (xml, about) = transact!(store, {
         let (xml, about) = attempt(&mut store, call, action).await?;
-        store.guard_change(caller, &about).await?;
+        store.guard_change(caller, call.context, &about).await?;
         (xml, about.arn)
     });
     tracing::info!(operation = action.as_str(), about, caller = caller.principal().arn(), "IAM operation done");
@@ -77,8 +78,18 @@ async fn attempt(
     action: Action,
 ) -> Result<(XmlWriter, Touched), S3Error> {
     let (parameters, caller, values) = (call.parameters, call.signer()?, call.values());
-    let mut call =
-        Call { action, parameters, caller, store, values, resource: None, holder_id: None, xml: XmlWriter::fragment() };
+    let principals = Principals::new(&store.model);
+    let mut call = Call {
+        action,
+        parameters,
+        caller,
+        store,
+        principals,
+        values,
+        resource: None,
+        holder_id: None,
+        xml: XmlWriter::fragment(),
+    };
     call.run().ok_or_else(S3Error::not_implemented_operation)?.await?;
     Ok((call.xml, Touched { arn: call.resource.expect("every action checks a right"), id: call.holder_id }))
 }

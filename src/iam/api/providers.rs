@@ -1,11 +1,13 @@
 //! The actions on OpenID Connect providers.
 
 use cairn_model::admin::{AdminError, Entity};
+use cairn_model::identity::AdminRight;
 use cairn_model::identity::documents::PROVIDER_KIND;
 use cairn_policy::Action;
 
 use super::{Call, Outcome};
 use crate::store::{Cursor, Provider};
+use crate::{approve_provider, withdraw_approval};
 
 impl Call<'_> {
     /// Returns the provider that the call names, after checking the right on it.
@@ -16,6 +18,16 @@ impl Call<'_> {
         self.values.resource_tags = found.iter().flat_map(|provider| provider.tags.clone()).collect();
         self.require(arn)?;
         found.ok_or_else(|| AdminError::NotFound(Entity::Named(PROVIDER_KIND, arn.to_owned())))
+    }
+
+    /// Stores a provider. An administrator calls IAM in the account `root`, so the approval joins the same change.
+    async fn set_provider(&mut self, provider: &Provider) -> Outcome {
+        self.store.put_provider(provider)?;
+        if self.caller.require_admin_right(AdminRight::to_administer("provider/set"), &self.values).is_ok() {
+            let account = self.store.account.id.clone();
+            approve_provider(self.store, &account, provider).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn create_provider(&mut self) -> Outcome {
@@ -30,7 +42,7 @@ impl Call<'_> {
         };
         self.xml.text("OpenIDConnectProviderArn", &arn);
         self.write_tags(&provider.tags);
-        self.store.put_provider(&provider)
+        self.set_provider(&provider).await
     }
 
     pub(super) async fn get_provider(&mut self) -> Outcome {
@@ -44,7 +56,11 @@ impl Call<'_> {
     }
 
     pub(super) async fn delete_provider(&mut self) -> Outcome {
-        self.provider().await.map(|provider| self.store.delete_provider(&provider))
+        let provider = self.provider().await?;
+        self.store.delete_provider(&provider);
+        // This finds only approvals of the providers of `root`. That of a tenant's provider stays, and matches nothing.
+        let account = self.store.account.id.clone();
+        withdraw_approval(self.store, &account, &provider.url).await
     }
 
     pub(super) async fn list_providers(&mut self) -> Outcome {
@@ -63,17 +79,17 @@ impl Call<'_> {
         if !provider.client_ids.contains(&id) {
             provider.client_ids.push(id);
         }
-        self.store.put_provider(&provider)
+        self.set_provider(&provider).await
     }
 
     pub(super) async fn remove_client_id(&mut self) -> Outcome {
         let (mut provider, id) = (self.provider().await?, self.parameters.required("ClientID")?);
         provider.client_ids.retain(|known| known != id);
-        self.store.put_provider(&provider)
+        self.set_provider(&provider).await
     }
 
     pub(super) async fn update_thumbprints(&mut self) -> Outcome {
         let provider = Provider { thumbprints: self.parameters.list("ThumbprintList")?, ..self.provider().await? };
-        self.store.put_provider(&provider)
+        self.set_provider(&provider).await
     }
 }

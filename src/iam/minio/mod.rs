@@ -16,7 +16,7 @@ mod users;
 use std::sync::Arc;
 
 use cairn_model::admin::AdminError;
-use cairn_model::identity::{ChosenPair, Identity, KeyPair};
+use cairn_model::identity::{AdminRight, ChosenPair, Identity, KeyPair};
 use cairn_runtime::{boxed, files};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -47,52 +47,61 @@ pub struct Route {
     name: &'static str,
     secrecy: Secrecy,
     status: StatusCode,
+    /// The operations of the admin API whose effects the call can have.
+    operations: &'static [&'static str],
     run: for<'a> fn(Call<'a>) -> BoxFuture<'a, Outcome>,
 }
 
 macro_rules! routes {
-    ($($method:ident $name:literal, $secrecy:ident, $status:ident, $function:ident;)+) => {
+    ($($method:ident $name:literal, $secrecy:ident, $status:ident, $function:ident, $operations:expr;)+) => {
         static ROUTES: &[Route] = &[$(Route {
             method: Method::$method,
             name: $name,
             secrecy: $secrecy,
             status: StatusCode::$status,
+            operations: &$operations,
             run: |call| Box::pin(call.$function()),
         },)+];
     };
 }
 
 routes! {
-    PUT "add-user", Request, OK, add_user;
-    DELETE "remove-user", Neither, OK, remove_user;
-    GET "list-users", Answer, OK, list_users;
-    GET "user-info", Neither, OK, show_user;
-    PUT "set-user-status", Neither, OK, set_user_status;
-    PUT "update-group-members", Neither, OK, update_members;
-    GET "group", Neither, OK, show_group;
-    GET "groups", Neither, OK, list_groups;
-    PUT "add-canned-policy", Neither, OK, add_policy;
-    DELETE "remove-canned-policy", Neither, OK, remove_policy;
-    GET "info-canned-policy", Neither, OK, show_policy;
-    GET "list-canned-policies", Neither, OK, list_policies;
-    POST "idp/builtin/policy/attach", Both, OK, attach;
-    POST "idp/builtin/policy/detach", Both, OK, detach;
-    PUT "set-user-or-group-policy", Neither, OK, set_policies;
-    PUT "add-service-account", Both, OK, add_service_account;
-    GET "info-service-account", Answer, OK, show_service_account;
-    GET "info-access-key", Answer, OK, show_service_account;
-    POST "update-service-account", Request, NO_CONTENT, update_service_account;
-    DELETE "delete-service-account", Neither, NO_CONTENT, delete_service_account;
-    GET "list-service-accounts", Answer, OK, list_service_accounts;
-    GET "list-access-keys-bulk", Answer, OK, list_service_accounts_of_users;
-    PUT "set-bucket-quota", Neither, OK, set_quota;
-    GET "get-bucket-quota", Neither, OK, show_quota;
+    PUT "add-user", Request, OK, add_user, ["user/create", "key/import"];
+    DELETE "remove-user", Neither, OK, remove_user, ["user/delete", "key/delete"];
+    GET "list-users", Answer, OK, list_users, ["user/list"];
+    GET "user-info", Neither, OK, show_user, ["user/show"];
+    PUT "set-user-status", Neither, OK, set_user_status, ["key/set-state"];
+    PUT "update-group-members", Neither, OK, update_members, ["group/set-member", "group/create", "group/delete"];
+    GET "group", Neither, OK, show_group, ["group/show"];
+    GET "groups", Neither, OK, list_groups, ["group/list"];
+    PUT "add-canned-policy", Neither, OK, add_policy, ["policy/create"];
+    DELETE "remove-canned-policy", Neither, OK, remove_policy, ["policy/delete"];
+    GET "info-canned-policy", Neither, OK, show_policy, ["policy/show"];
+    GET "list-canned-policies", Neither, OK, list_policies, ["policy/list"];
+    POST "idp/builtin/policy/attach", Both, OK, attach, ["policy/attach"];
+    POST "idp/builtin/policy/detach", Both, OK, detach, ["policy/detach"];
+    PUT "set-user-or-group-policy", Neither, OK, set_policies, ["policy/attach", "policy/detach"];
+    PUT "add-service-account", Both, OK, add_service_account, ["key/create", "key/import"];
+    GET "info-service-account", Answer, OK, show_service_account, ["key/list"];
+    GET "info-access-key", Answer, OK, show_service_account, ["key/list"];
+    POST "update-service-account", Request, NO_CONTENT, update_service_account, ["key/import", "key/set-state"];
+    DELETE "delete-service-account", Neither, NO_CONTENT, delete_service_account, ["key/delete"];
+    GET "list-service-accounts", Answer, OK, list_service_accounts, ["key/list"];
+    GET "list-access-keys-bulk", Answer, OK, list_service_accounts_of_users, ["key/list"];
+    PUT "set-bucket-quota", Neither, OK, set_quota, ["quota/set", "quota/unset"];
+    GET "get-bucket-quota", Neither, OK, show_quota, ["quota/show"];
 }
 
 impl Route {
     /// Finds the call whose path ends with `name`, such as `add-user`.
     pub fn find(method: &Method, name: &str) -> Option<&'static Self> {
         ROUTES.iter().find(|route| route.method == method && route.name == name)
+    }
+
+    /// Returns the rights that the caller needs.
+    pub fn rights(&self) -> Vec<AdminRight<'static>> {
+        let right = if self.method == Method::GET { AdminRight::to_view } else { AdminRight::to_administer };
+        self.operations.iter().copied().map(right).collect()
     }
 }
 

@@ -17,10 +17,10 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use ring::digest::{SHA256, digest};
 
 use super::discovery::{Discovery, send};
-use super::{ConsoleClient, WebToken, invalid_token};
+use super::{CalledProvider, ConsoleClient, WebToken, invalid_token};
 use crate::form_of;
 use crate::limits::{CODE_FLOW_MAX, PROVIDER_WAIT_MAX};
-use crate::store::{Provider, Transaction};
+use crate::store::Transaction;
 
 const PURPOSE: &str = "code flows";
 
@@ -103,7 +103,7 @@ impl CodeFlow {
         &self,
         model: &Model,
         client: &ConsoleClient,
-        provider: &Provider,
+        provider: &CalledProvider,
         code: &str,
     ) -> Result<String, String> {
         let mut request = Request::post(Discovery::fetch(model, provider).await?.url("token_endpoint")?)

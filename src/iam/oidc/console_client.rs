@@ -9,8 +9,9 @@ use cairn_types::CanonicalId;
 use cairn_types::record::{Record, record};
 use zeroize::Zeroizing;
 
+use super::CalledProvider;
 use crate::limits::{CONSOLE_CLIENTS_MAX, CONSOLE_ROLES_MAX, PROVIDER_TEXT_BYTES_MAX};
-use crate::store::{Cursor, Provider, Transaction, decode, provider_name};
+use crate::store::{Cursor, Transaction, decode, provider_name};
 use crate::transact;
 
 const PURPOSE: &str = "console clients";
@@ -76,8 +77,9 @@ impl ConsoleClient {
         Ok(())
     }
 
-    pub(super) async fn provider(&self, model: &Model) -> Result<Provider, AdminError> {
-        Transaction::of(model, &self.account.digits).await?.provider(&self.url).await
+    pub(super) async fn provider(&self, model: &Model) -> Result<CalledProvider, AdminError> {
+        let store = Transaction::of(model, &self.account.digits).await?;
+        CalledProvider::of(&store, store.provider(&self.url).await?).await
     }
 
     /// Returns `None` for a public client.

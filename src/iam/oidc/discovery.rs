@@ -3,12 +3,12 @@
 use cairn_http_client::{Endpoint, HttpClient, Origin, OutboundAllow, RequestBody, Reuse, Timeouts, Trust};
 use cairn_model::Model;
 use http::header::USER_AGENT;
-use http::{HeaderValue, Request, StatusCode};
+use http::{HeaderValue, Request, StatusCode, Uri};
 use serde_json::Value;
 
+use super::CalledProvider;
 use super::key::PublicKey;
 use crate::limits::{PROVIDER_ANSWER_BYTES_MAX, PROVIDER_KEYS_MAX, PROVIDER_WAIT_MAX};
-use crate::store::Provider;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -16,10 +16,11 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 pub(super) struct Discovery(Value);
 
 impl Discovery {
-    pub(super) async fn fetch(model: &Model, provider: &Provider) -> Result<Self, String> {
-        let url = format!("{}/.well-known/openid-configuration", provider.url.trim_end_matches('/'));
+    pub(super) async fn fetch(model: &Model, provider: &CalledProvider) -> Result<Self, String> {
+        let issuer = &provider.settings.url;
+        let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let document = get(model, provider, &url).await.map_err(|error| format!("{url}: {error}"))?;
-        if document["issuer"] == provider.url { Ok(Self(document)) } else { Err(format!("{url} names another issuer")) }
+        if document["issuer"] == *issuer { Ok(Self(document)) } else { Err(format!("{url} names another issuer")) }
     }
 
     /// Returns the URL in the field `name`. It may lack TLS only if the issuer does.
@@ -34,7 +35,7 @@ impl Discovery {
     }
 }
 
-pub(super) async fn fetch_keys(model: &Model, provider: &Provider) -> Result<Vec<PublicKey>, String> {
+pub(super) async fn fetch_keys(model: &Model, provider: &CalledProvider) -> Result<Vec<PublicKey>, String> {
     let discovery = Discovery::fetch(model, provider).await?;
     let url = discovery.url("jwks_uri")?;
     let set = get(model, provider, url).await.map_err(|error| format!("jwks_uri: {error}"))?;
@@ -42,30 +43,20 @@ pub(super) async fn fetch_keys(model: &Model, provider: &Provider) -> Result<Vec
     Ok(keys.iter().filter_map(PublicKey::parse).take(PROVIDER_KEYS_MAX).collect())
 }
 
-async fn get(model: &Model, provider: &Provider, url: &str) -> Result<Value, Failure> {
+async fn get(model: &Model, provider: &CalledProvider, url: &str) -> Result<Value, Failure> {
     send(model, provider, Request::get(url).body(RequestBody::empty())?).await
 }
 
 /// Sends a request that has a whole URL, and returns the JSON document of the answer.
 pub(super) async fn send(
     model: &Model,
-    provider: &Provider,
+    provider: &CalledProvider,
     mut request: Request<RequestBody>,
 ) -> Result<Value, Failure> {
     let url = request.uri().clone();
-    let trust = match provider.authority.as_str() {
-        "" => {
-            Trust::SystemAndThumbprints(provider.thumbprints.iter().filter_map(|text| hex::decode(text).ok()).collect())
-        }
-        text => Trust::OnlyText(text.to_owned()),
-    };
-    let (origin, allowed) = (Origin::of(&url)?, model.settings().outbound_allow.clone());
-    // Anybody on the way could replace keys that come without TLS. So plain HTTP reaches only the listed networks.
-    let allowed = OutboundAllow { public: allowed.public && origin.is_https(), ..allowed };
     let timeouts =
         Timeouts { connect: PROVIDER_WAIT_MAX, tcp_handshake: Some(PROVIDER_WAIT_MAX / 3), stall: PROVIDER_WAIT_MAX };
-    let client =
-        HttpClient::new(model.context(), Endpoint::new(origin, &trust)?.only_within(allowed), timeouts, Reuse::Never);
+    let client = HttpClient::new(model.context(), endpoint_of(model, provider, &url)?, timeouts, Reuse::Never);
     *request.uri_mut() = url.path_and_query().map_or("/", |path| path.as_str()).parse()?;
     request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("Cairn"));
     let mut answer = client.send(request).await?;
@@ -74,4 +65,20 @@ pub(super) async fn send(
     }
     let body = answer.body_mut().read_to_end(PROVIDER_ANSWER_BYTES_MAX).await?;
     serde_json::from_slice(&body).map_err(|_| "the answer is not JSON".into())
+}
+
+fn endpoint_of(model: &Model, provider: &CalledProvider, url: &Uri) -> Result<Endpoint, Failure> {
+    let settings = &provider.settings;
+    let trust = match settings.authority.as_str() {
+        "" => {
+            Trust::SystemAndThumbprints(settings.thumbprints.iter().filter_map(|text| hex::decode(text).ok()).collect())
+        }
+        text => Trust::OnlyText(text.to_owned()),
+    };
+    let origin = Origin::of(url)?;
+    let listed = model.settings().outbound_allow.clone();
+    // Anybody on the way could replace keys that come without TLS. So plain HTTP reaches only the listed networks.
+    let allowed = OutboundAllow { public: listed.public && origin.is_https(), ..listed };
+    let endpoint = Endpoint::new(origin, &trust)?;
+    Ok(if provider.is_approved { endpoint } else { endpoint.only_within(allowed) })
 }

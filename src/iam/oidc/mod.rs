@@ -1,5 +1,6 @@
 //! Verifies the tokens of OpenID Connect providers, and obtains such tokens for the console.
 
+mod approval;
 mod code_flow;
 mod console_client;
 mod discovery;
@@ -9,6 +10,8 @@ mod web_token;
 
 use cairn_s3::{S3Error, S3ErrorCode};
 
+pub(crate) use approval::CalledProvider;
+pub use approval::{approve_provider, withdraw_approval};
 pub use code_flow::{CodeFlow, Redeemed};
 pub use console_client::ConsoleClient;
 pub(crate) use provider_keys::ProviderKeys;

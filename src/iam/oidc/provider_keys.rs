@@ -12,9 +12,9 @@ use cairn_runtime::{Instant, OnExit};
 use cairn_s3::{S3Error, S3ErrorCode};
 use parking_lot::Mutex;
 
-use super::WebToken;
 use super::discovery::fetch_keys;
 use super::key::PublicKey;
+use super::{CalledProvider, WebToken};
 use crate::limits::{
     KNOWN_KEY_WAIT_MAX, PROVIDER_FETCH_PAUSE, PROVIDER_KEYS_FRESH_MAX, PROVIDER_WAIT_MAX, PROVIDERS_KEPT_MAX,
 };
@@ -25,8 +25,8 @@ use crate::store::Provider;
 pub(crate) struct ProviderKeys(Mutex<BTreeMap<String, (Arc<Kept>, Instant)>>);
 
 struct Kept {
-    /// The settings with which the keys are fetched.
-    provider: Provider,
+    /// The settings with which the keys are fetched. The keys are dropped when these change, or the approval does.
+    provider: CalledProvider,
     state: Mutex<State>,
     /// Locked while a fetch runs.
     fetching: Arc<tokio::sync::Mutex<()>>,
@@ -46,7 +46,7 @@ impl ProviderKeys {
         &self,
         model: &Model,
         arn: &str,
-        provider: &Provider,
+        provider: &CalledProvider,
         token: &WebToken<'_>,
     ) -> Result<Arc<[PublicKey]>, S3Error> {
         let clock = &model.context().clock;
@@ -71,8 +71,9 @@ impl ProviderKeys {
         }
     }
 
-    fn entry(&self, arn: &str, provider: &Provider, now: Instant) -> Arc<Kept> {
-        let provider = Provider { client_ids: Vec::new(), tags: Vec::new(), ..provider.clone() };
+    fn entry(&self, arn: &str, provider: &CalledProvider, now: Instant) -> Arc<Kept> {
+        let settings = Provider { client_ids: Vec::new(), tags: Vec::new(), ..provider.settings.clone() };
+        let provider = CalledProvider { settings, is_approved: provider.is_approved };
         let mut all = self.0.lock();
         let known = all.remove(arn).map(|(kept, _)| kept).filter(|kept| kept.provider == provider);
         let kept =
@@ -111,7 +112,8 @@ impl Kept {
                 *state = State { keys: keys.into(), fresh_until, paused_until, failure: None };
             }
             Err(error) => {
-                tracing::warn!(provider = self.provider.url, error, "the keys of an OIDC provider cannot be fetched");
+                let provider = &self.provider.settings.url;
+                tracing::warn!(provider, error, "the keys of an OIDC provider cannot be fetched");
                 (state.failure, state.paused_until) = (Some(error), paused_until);
             }
         }

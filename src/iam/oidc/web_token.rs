@@ -56,6 +56,32 @@ impl<'a> WebToken<'a> {
         self.issuer() == client.url
             && self.claims["nonce"] == nonce
             && texts(&self.claims["aud"]).contains(&client.client_id)
+            && self.clients().contains(&client.client_id)
+    }
+
+    /// Returns the clients to which the token was issued. As on AWS, `azp` counts in place of `aud`: Google lets any
+    /// service account choose the audience of its token, and only `azp` shows that the token is a stranger's.
+    fn clients(&self) -> Vec<String> {
+        texts(&self.claims[if self.claims["azp"].is_null() { "aud" } else { "azp" }])
+    }
+
+    /// Returns the values of the condition keys `PROVIDER:NAME`.
+    fn tested_claims(&self) -> Vec<(String, String)> {
+        let claim = |name: &str| texts(&self.claims[name]);
+        // At many providers, people can enter any address. Some providers send this claim as text, and some never.
+        let verified = &self.claims["email_verified"];
+        let is_trusted = verified.is_null() || *verified == true || *verified == "true";
+        let keys = [
+            ("aud", self.clients()),
+            ("oaud", claim("aud")),
+            ("sub", claim("sub")),
+            ("azp", claim("azp")),
+            ("amr", claim("amr")),
+            ("email", if is_trusted { claim("email") } else { Vec::new() }),
+        ];
+        keys.into_iter()
+            .flat_map(|(key, values)| values.into_iter().map(move |value| (key.to_owned(), value)))
+            .collect()
     }
 
     pub(super) fn session_name(&self) -> String {
@@ -84,19 +110,13 @@ impl<'a> WebToken<'a> {
             return Err(invalid_token("no key of the provider has signed it"));
         }
         self.check_times(now.seconds() as f64)?;
-        let named =
-            |claim: &'static str| texts(&self.claims[claim]).into_iter().map(move |value| (claim.to_owned(), value));
-        let client = named("aud").chain(named("azp")).find(|(_, id)| client_ids.contains(id));
-        let (claim, client_id) =
-            client.ok_or_else(|| invalid_token("neither aud nor azp is a client id of the provider"))?;
+        let client_id = self.clients().into_iter().find(|id| client_ids.contains(id));
+        let client_id = client_id.ok_or_else(|| {
+            invalid_token("its azp, or without that claim its aud, must be a client id of the provider")
+        })?;
         let subject = self.claims["sub"].as_str().filter(|text| (1..=PROVIDER_TEXT_BYTES_MAX).contains(&text.len()));
         let subject = subject.ok_or_else(|| rejected("sub is missing or too long"))?.to_owned();
-        let mut token = self.tags()?;
-        token.claims.extend(["aud", "sub", "azp", "amr"].into_iter().flat_map(named));
-        if claim == "azp" {
-            // On AWS, a condition on `aud` then tests `azp`.
-            token.claims.push(("aud".to_owned(), client_id.clone()));
-        }
+        let token = Token { claims: self.tested_claims(), ..self.tags()? };
         Ok(WebIdentity { subject, client_id, token })
     }
 

@@ -4,8 +4,8 @@
 //! administrator can change the role or them, because a new key of a named user would be a way in.
 
 use cairn_model::admin::AdminError;
-use cairn_model::identity::Identity;
-use cairn_policy::{Issuer, NamedPrincipal, Principal, TrustPolicy};
+use cairn_model::identity::{AdminRight, Identity};
+use cairn_policy::{Issuer, NamedPrincipal, Principal, RequestContext, TrustPolicy};
 use cairn_runtime::boxed;
 
 use super::{Holder, HolderKind, Transaction};
@@ -48,10 +48,16 @@ impl Transaction {
 
     /// Fails for a marked role or a way into one, unless the caller is an administrator or changes itself.
     #[boxed]
-    pub(crate) async fn guard_change(&self, caller: &Identity, touched: &Touched) -> Result<(), AdminError> {
+    pub(crate) async fn guard_change(
+        &self,
+        caller: &Identity,
+        context: &(dyn RequestContext + Sync),
+        touched: &Touched,
+    ) -> Result<(), AdminError> {
+        let administers = caller.require_admin_right(AdminRight::to_administer("role/create"), context).is_ok();
         let is_caller =
             matches!(caller.principal(), Principal::User { user_id, .. } if Some(user_id) == touched.id.as_ref());
-        if !self.account.row.administrator || caller.administers() || is_caller {
+        if !self.account.row.administrator || administers || is_caller {
             return Ok(());
         }
         let mut roles = HolderKind::Role.after("");

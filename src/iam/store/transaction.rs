@@ -8,7 +8,7 @@ use cairn_catalog::command::{
     ChangeIdentities, CommandBody, DeleteAccessKey, DeleteUser, PutAccessKey, PutIdentityDocument, PutUser,
     VersionCheck,
 };
-use cairn_catalog::format::IAM_FORMAT;
+use cairn_catalog::format::{IAM_FORMAT, STRICT_IDS_FORMAT};
 use cairn_catalog::query::{
     FindAccount, FindIdentityDocument, FindSpelling, ListAccountUsers, ListIdentityDocuments, NamedAccount,
     SpellingFound, TypedQuery,
@@ -18,10 +18,14 @@ use cairn_catalog::rows::{IdentityDocumentRow, POLICY_KIND, REVISION_KIND, USER_
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::admin::{AccountReference, AdminError, Entity, LISTED_MAX};
 use cairn_model::failover::{require_format_of_copy, standing};
-use cairn_model::identity::documents::{policy_needs_format_2, user_needs_format_2};
+use cairn_model::identity::documents::{
+    new_key_in_access_key, new_key_in_document, new_key_in_holder, policy_needs_format_2, user_needs_format_2,
+};
+use cairn_model::identity::draw_id;
 use cairn_model::kms::ROOT_ACCOUNT;
 use cairn_model::limits::CATALOG_WAIT_MAX;
-use cairn_model::{Model, unfinished_upgrade};
+use cairn_model::{Model, require_format_of_key, unfinished_upgrade};
+use cairn_policy::STRICT_ID_MARK;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::record::Record;
 use cairn_types::{ShardId, UnixMillis};
@@ -128,6 +132,9 @@ impl Transaction {
             self.require_upgrade()?;
             require_format_of_copy(model, account, IAM_FORMAT).await?;
         }
+        if let Some(key) = new_key_in(&change) {
+            require_format_of_key(model, account, &key).await?;
+        }
         let command = match self.require_upgrade() {
             Ok(()) => CommandBody::ChangeIdentities(Box::new(change)),
             Err(error) => self.command_of_format_1(change).ok_or(error)?,
@@ -172,6 +179,25 @@ impl Transaction {
 
     pub fn now(&self) -> UnixMillis {
         self.model.context().clock.wall()
+    }
+
+    /// Returns whether new roles and policies get [strict ids](cairn_policy::is_strict_id). That waits for the other
+    /// region of a carried account too, where an older release would still store names without ids.
+    #[boxed]
+    pub(super) async fn draws_strict_ids(&self) -> Result<bool, AdminError> {
+        if unfinished_upgrade(&self.model, STRICT_IDS_FORMAT).await?.is_some() {
+            return Ok(false);
+        }
+        match require_format_of_copy(&self.model, &self.account.id, STRICT_IDS_FORMAT).await {
+            Err(AdminError::NeedsUpgrade(_)) => Ok(false),
+            other => other.map(|()| true),
+        }
+    }
+
+    /// Returns the unique id for a new role or managed policy.
+    pub(crate) async fn draw_unique_id(&self, prefix: &str) -> Result<String, AdminError> {
+        let mark = if self.draws_strict_ids().await? { STRICT_ID_MARK } else { "" };
+        Ok(draw_id(&self.model.context().entropy, &format!("{prefix}{mark}"), 21))
     }
 
     /// Returns the ARN of something in this account, such as `user/ann`.
@@ -298,4 +324,13 @@ fn needs_format_2(change: &ChangeIdentities) -> bool {
     change.users.values().flatten().any(user_needs_format_2)
         || change.keys.values().flatten().any(|key| key.service.is_some())
         || change.documents.iter().any(is_new)
+}
+
+/// Returns a condition key that needs format 3, if a policy in the change has one.
+fn new_key_in(change: &ChangeIdentities) -> Option<String> {
+    let of_users = change.users.values().flatten().filter_map(new_key_in_holder);
+    let of_keys = change.keys.values().flatten().filter_map(new_key_in_access_key);
+    let of_documents =
+        change.documents.iter().filter_map(|((kind, _), document)| new_key_in_document(kind, document.as_ref()?));
+    of_users.chain(of_keys).chain(of_documents).next()
 }

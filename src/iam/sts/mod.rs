@@ -10,8 +10,8 @@ use cairn_catalog::rows::AccountState;
 use cairn_model::admin::{AdminError, RoleName};
 use cairn_model::identity::{Identity, KeyPrefix, Source, TemporaryCredentials, Token};
 use cairn_model::limits::{POLICIES_PER_USER_MAX, TOKEN_BYTES_MAX};
-use cairn_model::unfinished_upgrade;
-use cairn_policy::{IdentityPolicy, Principal, policy_characters};
+use cairn_model::{require_format_of_key, unfinished_upgrade};
+use cairn_policy::{IdentityPolicy, Principal, is_strict_id, key_of_format_3, policy_characters};
 use cairn_s3::xml::XmlWriter;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
@@ -148,6 +148,9 @@ impl Sts<'_> {
                 return Err(S3ErrorCode::PackedPolicyTooLarge.into());
             }
             IdentityPolicy::parse(document.as_bytes()).map_err(AdminError::BadPolicy)?;
+            if let Some(key) = key_of_format_3(document.as_bytes()) {
+                require_format_of_key(&self.iam.model, &store.account.id, &key).await?;
+            }
             let text = without_white_space(document);
             // Only MinIO's actions take a policy for a session without a name.
             token.policy = if token.name.is_empty() { with_versions_denied(text) } else { text };
@@ -157,16 +160,20 @@ impl Sts<'_> {
             return Err(AdminError::Invalid(format!("PolicyArns has at most {POLICIES_PER_USER_MAX} members")).into());
         }
         for arn in arns {
-            match store.policy_at(&arn).await {
+            let policy = match store.policy_at(&arn).await {
                 Err(missing @ AdminError::NotFound(_)) => {
                     return Err(S3Error::with_message(S3ErrorCode::MalformedPolicyDocument, missing.to_string()));
                 }
-                policy => token.policy_names.push(policy?.name),
-            }
+                policy => policy?,
+            };
+            token.policy_names.push(policy.name);
+            token.policy_ids.extend(Some(policy.details.id).filter(|id| is_strict_id(id)));
         }
         // The same policies in another order then share one entry in the gateways' caches.
-        token.policy_names.sort();
-        token.policy_names.dedup();
+        for list in [&mut token.policy_names, &mut token.policy_ids] {
+            list.sort();
+            list.dedup();
+        }
         Ok(())
     }
 }

@@ -2,14 +2,14 @@
 
 use cairn_model::admin::AdminError;
 use cairn_model::identity::documents::DEFAULT_ROLE_KIND;
-use cairn_model::identity::{Permissions, RoleSource, Source, Token};
+use cairn_model::identity::{FirstCaller, Identity, Permissions, RoleSource, Source, Token};
 use cairn_policy::{AccessedResource, Action, Issuer, Principal, SessionCaller};
 use cairn_s3::S3Error;
 
 use super::{Answer, Lifetime, Sts};
 use crate::call::{CallValues, denial};
 use crate::limits::{CHAINED_SECONDS_MAX, SESSION_SECONDS_DEFAULT};
-use crate::oidc::{WebToken, invalid_token};
+use crate::oidc::{CalledProvider, WebToken, invalid_token};
 use crate::store::{Holder, Transaction, add_tags, find_role, has_key, provider_name};
 
 const SESSION_NAME: &str = "RoleSessionName";
@@ -62,6 +62,10 @@ impl Sts<'_> {
         let caller = self.iam.model.identities().confirm(caller).await?;
         let mut values = self.call.values();
         values.parameters.push(("ExternalId", parameters.get("ExternalId")));
+        if role.row.role.mark.is_some() {
+            // Unlike other sessions, that of an administrator must not outlive the person's own credentials.
+            token.assumed_by = first_caller(&caller);
+        }
         let asked = AskedSession { store, role, token };
         asked.require(caller.permissions(), Action::AssumeRole, values)?;
         let is_chained = matches!(caller.principal(), Principal::Session(_));
@@ -90,8 +94,9 @@ impl Sts<'_> {
         let provider = provider
             .ok_or_else(|| invalid_token("the role's account has no provider whose URL equals the claim iss"))?;
         let provider_arn = store.arn_of_provider(&provider.url);
+        let provider = CalledProvider::of(&store, provider).await?;
         let keys = self.iam.provider_keys.for_token(model, &provider_arn, &provider, &web_token).await?;
-        let identity = web_token.verify(&keys, &provider.client_ids, store.now())?;
+        let identity = web_token.verify(&keys, &provider.settings.client_ids, store.now())?;
 
         // MinIO's SDKs send no name unless they also send a role.
         let name =
@@ -155,6 +160,11 @@ impl AskedSession {
         self.store.guard_assuming(&self.role, &caller.principal)?;
         if values.tags.is_empty() { Ok(()) } else { values.require(caller, Action::TagSession, role) }
     }
+}
+
+fn first_caller(caller: &Identity) -> Option<FirstCaller> {
+    let source = caller.token().map(|token| token.source.clone()).or_else(|| caller.key().cloned().map(Source::Key))?;
+    Some(FirstCaller { account: caller.principal().account()?.0.clone(), source })
 }
 
 /// Adds the transitive tags of the calling session, which the next session cannot replace.

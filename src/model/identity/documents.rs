@@ -1,14 +1,19 @@
 //! The kinds of identity documents that the catalog does not read itself, and the parts of an account that need
 //! format 2 (`docs/internals/formats/identities.md`).
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
-use cairn_catalog::rows::{GROUP_KIND, GROUP_NAME_KIND, HolderRow};
-use cairn_policy::{Acl, KeptPolicy, PolicyError, require_format_1};
-use cairn_types::record::Record;
+use cairn_catalog::rows::{AccessKeyRow, GROUP_KIND, GROUP_NAME_KIND, HolderRow, POLICY_KIND};
+use cairn_policy::{Acl, KeptPolicy, PolicyError, key_of_format_3, require_format_1};
+use cairn_types::UnixMillis;
+use cairn_types::record::{Record, record};
 
 use super::built_in::BUILT_IN_PREFIX;
 
 pub const ROLE_KIND: &str = "role";
+/// Under the name of a deleted role from before format 3: its unique id. Policies of that time show it for the role.
+pub const FORMER_ROLE_KIND: &str = "former-role";
 /// The policies of a user or group of the LDAP directory, under its distinguished name in lower case.
 pub const LDAP_KIND: &str = "ldap";
 /// The path, tags and versions of a managed policy.
@@ -16,6 +21,8 @@ pub const POLICY_DETAILS_KIND: &str = "policy-details";
 pub const PROVIDER_KIND: &str = "provider";
 /// In the account `root`: the ARN of the default role of an OIDC provider.
 pub const DEFAULT_ROLE_KIND: &str = "default-role";
+/// In the account `root`: an OIDC provider of any account, as an administrator has set it.
+pub const APPROVED_PROVIDER_KIND: &str = "approved-provider";
 /// In the account `root`: the settings with which the console signs people in at an OIDC provider.
 pub const CONSOLE_CLIENT_KIND: &str = "console-client";
 /// In the account `root`: the settings of the LDAP directory. The one document has the same name as its kind.
@@ -24,6 +31,28 @@ pub const DIRECTORY_KIND: &str = "directory";
 /// The kinds of format 2 that a carried account takes to its other region.
 pub const CARRIED_KINDS: [&str; 6] =
     [GROUP_KIND, GROUP_NAME_KIND, ROLE_KIND, LDAP_KIND, POLICY_DETAILS_KIND, PROVIDER_KIND];
+
+record! {
+    pub struct PolicyDetails {
+        1 => pub id: String,
+        2 => pub path: String,
+        3 => pub description: String,
+        4 => pub tags: Vec<(String, String)>,
+        5 => pub created: UnixMillis,
+        6 => pub default_version: u64,
+        /// The highest number that a version has had. Numbers are not used again.
+        7 => pub last_version: u64,
+        8 => pub versions: BTreeMap<u64, PolicyVersion>,
+    }
+}
+
+record! {
+    pub struct PolicyVersion {
+        1 => pub created: UnixMillis,
+        /// Not stored for the default version.
+        2 => pub document: String,
+    }
+}
 
 /// Returns whether a gateway of format 1 would misread the row of a user.
 pub fn user_needs_format_2(row: &HolderRow) -> bool {
@@ -43,4 +72,29 @@ pub fn kept_policy_needs_format_2(stored: &Bytes) -> bool {
 /// Takes the ACL of a bucket in its stored form.
 pub fn acl_needs_format_2(stored: &Bytes) -> bool {
     Acl::decode(stored.clone()).is_ok_and(|acl| acl.has_oss_grant())
+}
+
+/// Returns a condition key that needs format 3, if the stored policy of a bucket or a trust policy has one.
+pub fn new_key_in_kept_policy(stored: &Bytes) -> Option<String> {
+    key_of_format_3(KeptPolicy::decode(stored.clone()).ok()?.text.as_bytes())
+}
+
+/// Like [`new_key_in_kept_policy`], for the inline policies and the trust policy of a user, group or role.
+pub fn new_key_in_holder(row: &HolderRow) -> Option<String> {
+    let inline = row.inline.values().find_map(|text| key_of_format_3(text.as_bytes()));
+    inline.or_else(|| new_key_in_kept_policy(&row.role.trust))
+}
+
+/// Like [`new_key_in_kept_policy`], for the policy of a service account.
+pub fn new_key_in_access_key(row: &AccessKeyRow) -> Option<String> {
+    key_of_format_3(row.service.as_ref()?.policy.as_bytes())
+}
+
+/// Like [`new_key_in_kept_policy`], for an identity document of any kind.
+pub fn new_key_in_document(kind: &str, document: &Bytes) -> Option<String> {
+    match kind {
+        POLICY_KIND => key_of_format_3(document),
+        GROUP_KIND | ROLE_KIND | LDAP_KIND => new_key_in_holder(&HolderRow::decode(document.clone()).ok()?),
+        _ => None,
+    }
 }

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_catalog::query::{AccessKeyFound, GrantedPolicy, Grants, HoldersFound};
 use cairn_catalog::rows::{AccessKeyState, AccountRow, AccountState, AdminMark, HolderRow};
+use cairn_encryption::RingKeys;
 use cairn_policy::{BucketAccess, Ceiling, CeilingKind, IdentityPolicy, Issuer, PolicyError, Principal, SessionCaller};
 use cairn_s3::address::{Namespace, NamespaceError};
 use cairn_s3::auth::SecretKey;
@@ -13,6 +14,7 @@ use cairn_types::{AccountId, CanonicalId, UnixMillis};
 
 use super::built_in::policy_allowing;
 use super::permissions::{Permissions, compile, compile_all};
+use super::sign_in::RoleTerms;
 use super::token::{KeySource, Source, Token};
 use crate::cluster_key::{ClusterKey, SecretOwner, UnreadableSecret};
 use crate::limits::KEY_USE_NOTED_EVERY;
@@ -38,6 +40,8 @@ pub struct Identity {
     is_enabled: bool,
     is_of_administrator: bool,
     role_mark: Option<AdminMark>,
+    /// Set for the sessions of a role.
+    pub(super) role_terms: Option<Arc<RoleTerms>>,
     account_name: String,
     namespace: Namespace,
     default_compartment: Option<String>,
@@ -60,6 +64,10 @@ struct StoredKey {
 /// An opened session token.
 pub(super) struct Session {
     pub(super) access_key: String,
+    /// The sealed token.
+    pub(super) text: String,
+    /// The keys that opened the token. Once they change, the token is opened again.
+    pub(super) keys: Arc<RingKeys>,
     pub(super) token: Token,
     pub(super) secret: SecretKey,
     pub(super) policy: Option<Arc<IdentityPolicy>>,
@@ -106,9 +114,20 @@ impl Identity {
     /// Returns the part that all sessions of a role or LDAP user share. Only [`Identity::in_session`] makes it usable.
     pub(super) fn of_holders(caller: SessionCaller, found: HoldersFound) -> Result<Self, OpenError> {
         let role_mark = found.holders.first().and_then(|holder| holder.role.mark);
+        let role_terms = match (&caller.issuer, found.holders.first()) {
+            (Issuer::Role { name, .. }, Some(row)) => Some(Arc::new(RoleTerms::of(caller.account, name, row))),
+            _ => None,
+        };
         let tags = found.holders.into_iter().flat_map(|holder| holder.tags).collect();
         let permissions = Permissions::compile(Principal::Session(Box::new(caller)), &found.grants, tags)?;
-        Ok(Self { role_mark, ..Self::new(permissions, &found.account, &found.grants)? })
+        Ok(Self { role_mark, role_terms, ..Self::new(permissions, &found.account, &found.grants)? })
+    }
+
+    /// Adds the `Deny` statements of `policies`, and none of their rights.
+    pub(super) fn denied_by(mut self, policies: &[GrantedPolicy]) -> Result<Self, OpenError> {
+        let policies = compile_all(policies)?;
+        self.permissions.policies.extend(policies.iter().filter_map(|policy| policy.only_denies()).map(Arc::new));
+        Ok(self)
     }
 
     fn new(permissions: Permissions, account: &AccountRow, grants: &Grants) -> Result<Self, OpenError> {
@@ -118,6 +137,7 @@ impl Identity {
             is_enabled: account.state == AccountState::Active,
             is_of_administrator: account.administrator,
             role_mark: None,
+            role_terms: None,
             account_name: account.name.clone(),
             namespace: Namespace::parse(&account.namespace)?,
             default_compartment: account.default_compartment.clone(),
@@ -222,13 +242,13 @@ impl Identity {
         self.key.as_ref()?.expires
     }
 
-    /// Returns whether the caller may administer the cluster.
-    pub fn administers(&self) -> bool {
-        self.admin_mark() == Some(AdminMark::Admin)
+    /// Returns the latest end that the role allows for this session; `None` for any other caller.
+    pub fn role_session_end(&self) -> Option<UnixMillis> {
+        Some(self.role_terms.as_ref()?.session_end(self.token()?))
     }
 
     /// Returns the part of the admin API that the caller may use. No policy grants a part, and a session policy takes it
-    /// away.
+    /// away. Only [`Identity::require_admin_right`] decides a call.
     pub fn admin_mark(&self) -> Option<AdminMark> {
         let is_narrowed = self.token().is_some_and(|token| !token.policy.is_empty() || !token.policy_names.is_empty());
         match self.principal() {

@@ -9,6 +9,7 @@
 //! Secrets are decrypted here, and leave this module only as [`SecretKey`](cairn_s3::auth::SecretKey), so that they are
 //! never logged (X5).
 
+mod admin_rights;
 mod built_in;
 mod cache;
 mod chosen_pair;
@@ -17,8 +18,10 @@ mod found;
 mod key_pair;
 mod lookup;
 mod permissions;
+mod sign_in;
 mod token;
 
+pub use admin_rights::{AdminRight, AdminValues};
 pub use built_in::{BUILT_IN_POLICIES, BUILT_IN_PREFIX, built_in_policy, policy_allowing};
 pub use cache::Identities;
 pub use chosen_pair::ChosenPair;

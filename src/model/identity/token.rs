@@ -73,8 +73,11 @@ record! {
         12 => pub is_sign_in: bool,
         /// For a share link: the ETag that the object must still have. Otherwise empty.
         13 => pub shared_etag: String,
-        /// The caller who has assumed the role at a sign-in to the console. The token also ends with that caller.
+        /// The caller who has assumed a marked role, or any role in the console. The token also ends with that caller.
         14 => pub assumed_by: Option<FirstCaller>,
+        /// The unique ids of the managed session policies that have [strict ones](cairn_policy::is_strict_id). A name
+        /// without an id here means the policy that had the name when the upgrade to format 3 was finished.
+        15 => pub policy_ids: Vec<String>,
     }
 }
 
@@ -131,7 +134,8 @@ impl RequestContext for Token {
         let provider = self.provider.split_once('/').map(|(_, name)| name);
         match key.fact() {
             // A sign-in by key must meet only the conditions that the key meets.
-            Fact::TokenIssueTime if self.is_sign_in && matches!(self.source, Source::Key(_)) => Values::Absent,
+            _ if self.is_sign_in && matches!(self.source, Source::Key(_)) => Values::Absent,
+            Fact::MultiFactorAuth => Values::One(Value::Bool(false)),
             Fact::TokenIssueTime => Values::One(Value::Time(self.issued)),
             Fact::FederatedProvider => Values::of(provider.map(|_| self.provider.as_str())),
             Fact::Claim(wanted)

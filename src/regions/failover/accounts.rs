@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::command::{PutAccount, VersionCheck};
-use cairn_catalog::format::IAM_FORMAT;
+use cairn_catalog::format::{ACCOUNT_BLOCK_FORMAT, CONDITION_KEYS_FORMAT, IAM_FORMAT};
 use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, QuotaHolder, VersioningMode};
@@ -248,9 +248,25 @@ impl PeerRegion {
     /// Reads the original of an account. Fails if the other region could not hold all of it.
     async fn image_for_peer(&self, id: &CanonicalId) -> Result<Image, HomeError> {
         let image = self.read_account(id, Side::Original).await?.image;
+        if image.has_account_block() && self.homes().await?.peer_format < ACCOUNT_BLOCK_FORMAT {
+            return Err(HomeError::Refused(format!(
+                "account '{}' has a public access block. Upgrade the receiving region, and run `cairn cluster upgrade \
+                 finish` there",
+                image.account.unwrap_or_default().name
+            )));
+        }
         if image.needs_format_2() && self.homes().await?.peer_format < IAM_FORMAT {
             return Err(HomeError::Refused(format!(
                 "account '{}' has groups, roles or other parts of IAM. Upgrade the receiving region, and run `cairn \
+                 cluster upgrade finish` there",
+                image.account.unwrap_or_default().name
+            )));
+        }
+        if let Some(key) = image.key_of_format_3()
+            && self.homes().await?.peer_format < CONDITION_KEYS_FORMAT
+        {
+            return Err(HomeError::Refused(format!(
+                "a policy of account '{}' has the condition key {key}. Upgrade the receiving region, and run `cairn \
                  cluster upgrade finish` there",
                 image.account.unwrap_or_default().name
             )));

@@ -137,7 +137,6 @@ def test_a_user_of_keycloak_signs_in_as_the_manual_says_and_shares_for_a_week(vi
     }
     client["attributes"] = {"pkce.code.challenge.method": "S256"}
     keycloak.create("realms", realm="staff", enabled=True, users=users, clients=[client])
-    own_server.extra = ["--outbound-allow", "127.0.0.1"]
     s3 = own_server.start().s3()
     s3.create_bucket(Bucket="photos")
     s3.put_object(Bucket="photos", Key="cat", Body=b"text")
@@ -176,7 +175,6 @@ def provider(authority, tmp_path):
 
 
 def test_an_answer_of_the_provider_counts_only_for_its_own_flow(own_server, provider, authority, tmp_path):
-    own_server.extra = ["--outbound-allow", "127.0.0.1"]
     admin, ids = admin_cli(own_server.start()), ["--client-id", "cairn"]
     arn = admin.call("provider", "set", provider.url, *ids, "--client-id", "cli", "--authority", authority.pem)["arn"]
     for name in ("joe", "ann"):
@@ -196,6 +194,7 @@ def test_an_answer_of_the_provider_counts_only_for_its_own_flow(own_server, prov
     assert "assumed-role/ann/Ann__-" in people[0] and len({arn.split("/")[-1] for arn in people}) == 2
     wrong_claims = [{"nonce": "other"}, {"nonce": None}, {"aud": "cli"}, {"key": SigningKey(tmp_path / "other", "RSA")}]
     assert {attempt(2, claims, {})["code"] for claims in wrong_claims} == {"InvalidIdentityToken"}
+    assert attempt(4, {"azp": "cli"}, {})["code"] == "InvalidIdentityToken"
     assert {attempt(3, {}, {name: "other"})["code"] for name in ("state", "flow", "iss")} == {"AccessDenied"}
     provider.fault, visitor = "is down", Visitor(own_server.console_url)
     start = {"provider": provider.url, "redirect_uri": "x"}

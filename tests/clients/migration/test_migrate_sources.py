@@ -240,7 +240,6 @@ def test_a_list_from_a_spreadsheet_arrives_and_its_bad_lines_can_be_corrected(ca
         f"{url}/a.txt;md5;;{'0' * 32}": "MD5",
         f"{url}/abroad;abroad": "another host",
         f"{url}/circle;circle": "more than 5 times",
-        f"{nginx.other_endpoint}/a.txt?sig={SECRET};forbidden": "outbound-allow",
     }
 
     def save(*lines):
@@ -261,6 +260,19 @@ def test_a_list_from_a_spreadsheet_arrives_and_its_bad_lines_can_be_corrected(ca
     assert_set_aside(migration.wait(), {})
     assert bodies(migration)["gone"] == b"a" and nginx.requests().count("/signed") == 1
     prove_and_finish(migration)
+
+
+def test_outbound_allow_limits_the_lines_of_a_served_list_but_not_those_of_a_file(migrate, nginx, import_folder):
+    line = f"{nginx.other_endpoint}/a.txt?sig={SECRET},a\n".encode()
+    write_files(nginx.root, {"a.txt": b"a", "list.csv": line})
+    status = start(migrate, "--urls", f"{nginx.endpoint}/list.csv").wait()
+    assert_set_aside(status, {"a": "outbound-allow"})
+    assert SECRET not in str(status) and "127.0.0.2" not in nginx.requests()
+
+    (import_folder / "own.csv").write_bytes(line)
+    migration = start(migrate, "--urls", import_folder / "own.csv")
+    assert_set_aside(migration.wait(), {})
+    assert bodies(migration) == {"a": b"a"}
 
 
 def test_a_list_can_have_a_signed_url_itself(cairn, migrate, nginx):

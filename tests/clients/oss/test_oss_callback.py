@@ -20,6 +20,7 @@ from PIL import Image
 
 from conftest import new_bucket_name
 from harness.forms import document, encoded
+from harness.identity import deny, policy
 from harness.oss_clients import crc64, oss_bucket, oss_refused, oss_v2
 from harness.oss_forms import form_v1
 from harness.oss_signing import oss_signer
@@ -194,6 +195,19 @@ def test_a_hanging_receiver_delays_only_its_uploader(server, photos, receiver):
         assert not any(upload.done() for upload in hanging)
         assert [upload.result()[0] for upload in hanging] == [203] * 3
         assert began + 5 <= time.monotonic() < arrived + 8
+
+
+@each_upload
+def test_a_policy_can_forbid_callbacks(server, photos, receiver, upload):
+    statement = deny("s3:PutObject", f"arn:aws:s3:::{photos.bucket_name}/*", Principal="*")
+    statement["Condition"] = {"Bool": {"cairn:Callback": "true"}}
+    server.s3().put_bucket_policy(Bucket=photos.bucket_name, Policy=policy(statement))
+    try:
+        status = upload(server, photos, "file", b"text", callback(receiver.host), {})[0]
+    except oss2.exceptions.AccessDenied as error:
+        status = error.status
+    assert (status, photos.object_exists("file"), receiver.calls) == (403, False, [])
+    photos.put_object("file", b"text")
 
 
 def test_a_callback_obeys_outbound_allow(store, bucket, receiver):
