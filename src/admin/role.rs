@@ -2,7 +2,7 @@
 
 use cairn_catalog::rows::AdminMark;
 use cairn_iam::store::HolderKind::Role;
-use cairn_iam::store::{Holder, Transaction};
+use cairn_iam::store::{Holder, Principals, Transaction};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Perform, RoleName, UserPath};
 use cairn_runtime::boxed;
@@ -28,9 +28,9 @@ pub struct RoleInfo {
 }
 
 impl RoleInfo {
-    fn of(store: &Transaction, role: Holder) -> Result<Self, AdminError> {
+    async fn of(store: &Transaction, role: Holder) -> Result<Self, AdminError> {
         Ok(Self {
-            trust: role.trust_text()?,
+            trust: Principals::new(&store.model).show(Some(store), &role.kept_trust()?).await?,
             session_seconds_max: role.row.role.session_seconds_max,
             boundary: role.row.boundary.clone(),
             role: HolderLine::of(store, role),
@@ -78,7 +78,7 @@ impl Perform for CreateRole {
             store.put(&role);
             role
         });
-        RoleInfo::of(&store, role)
+        RoleInfo::of(&store, role).await
     }
 }
 
@@ -119,7 +119,7 @@ impl Perform for ShowRole {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RoleInfo, AdminError> {
         let store = to_read(by, self.account.as_ref()).await?;
-        RoleInfo::of(&store, store.holder(Role, self.name.as_str()).await?)
+        RoleInfo::of(&store, store.holder(Role, self.name.as_str()).await?).await
     }
 }
 
@@ -236,6 +236,6 @@ impl Perform for MarkRole {
             store.put(&role);
             role
         });
-        RoleInfo::of(&store, role)
+        RoleInfo::of(&store, role).await
     }
 }

@@ -95,7 +95,7 @@ impl Call<'_> {
 
     async fn write_details(&mut self, holder: &Holder, inline_element: &'static str) -> Outcome {
         let (attached, groups) = (self.attached(holder).await?, self.store.groups_of(holder).await?);
-        self.open_holder("member", holder)?;
+        self.open_holder("member", holder).await?;
         self.write_boundary_and_tags(holder).await?;
         self.write_attached("AttachedManagedPolicies", &attached);
         if holder.kind == User {

@@ -193,7 +193,7 @@ impl Call<'_> {
             if let Some(group) = self.store.find_holder(Group, &name).await?
                 && page.takes(&name, &self.xml)
             {
-                self.open_holder("member", &group)?;
+                self.open_holder("member", &group).await?;
                 self.xml.close();
             }
         }
@@ -218,7 +218,7 @@ impl Call<'_> {
         self.xml.open(words(kind).many);
         for (position, holder) in first {
             if page.takes(&position, &self.xml) {
-                self.open_holder("member", &holder)?;
+                self.open_holder("member", &holder).await?;
                 self.xml.close();
             }
         }
@@ -227,19 +227,20 @@ impl Call<'_> {
     }
 
     async fn write_holder(&mut self, holder: &Holder) -> Outcome {
-        self.open_holder(words(holder.kind).one, holder)?;
+        self.open_holder(words(holder.kind).one, holder).await?;
         self.write_boundary_and_tags(holder).await?;
         self.xml.close();
         Ok(())
     }
 
     /// Opens `element`, and writes what lists show of a holder.
-    pub(super) fn open_holder(&mut self, element: &'static str, holder: &Holder) -> Outcome {
+    pub(super) async fn open_holder(&mut self, element: &'static str, holder: &Holder) -> Outcome {
         let (words, row) = (words(holder.kind), &holder.row);
         self.xml.open(element).text("Path", holder.path()).text(words.name, &holder.name).text(words.id, &row.id);
         self.xml.text("Arn", &self.store.arn_of(holder)).value("CreateDate", row.created);
         if holder.kind == Role {
-            self.write_document("AssumeRolePolicyDocument", &holder.trust_text()?);
+            let trust = self.principals.show(Some(self.store), &holder.kept_trust()?).await?;
+            self.write_document("AssumeRolePolicyDocument", &trust);
             self.xml.value("MaxSessionDuration", row.role.session_seconds_max);
             self.xml.optional("Description", Some(row.role.description.as_str()).filter(|text| !text.is_empty()));
         }

@@ -2,13 +2,14 @@
 
 use cairn_catalog::rows::POLICY_KIND;
 use cairn_model::admin::{AdminError, Entity, UserPath};
-use cairn_model::identity::{BUILT_IN_POLICIES, BUILT_IN_PREFIX, draw_id};
+use cairn_model::identity::documents::PolicyDetails;
+use cairn_model::identity::{BUILT_IN_POLICIES, BUILT_IN_PREFIX};
 use cairn_policy::Action;
 
 use super::page::Page;
 use super::{Call, Outcome};
 use crate::limits::POLICIES_MAX;
-use crate::store::{Cursor, ManagedPolicy, PolicyDetails, PolicyUse, check_description};
+use crate::store::{Cursor, ManagedPolicy, PolicyUse, check_description};
 
 impl Call<'_> {
     /// Returns the policy that the call names, after checking the right on it.
@@ -25,7 +26,7 @@ impl Call<'_> {
         self.store.claim_policy_name(&name).await?;
         self.store.require_room(POLICY_KIND, POLICIES_MAX).await?;
         let details = PolicyDetails {
-            id: draw_id(&self.store.model.context().entropy, "ANPA", 21),
+            id: self.store.draw_unique_id("ANPA").await?,
             path: path.into(),
             description: check_description(self.parameters.get("Description").unwrap_or_default())?,
             tags: self.values.tags.clone(),

@@ -5,7 +5,7 @@ use cairn_catalog::query::{GrantedPolicy, Grants};
 use cairn_catalog::rows::HolderRow;
 use cairn_model::admin::AdminError;
 use cairn_model::identity::BUILT_IN_PREFIX;
-use cairn_policy::{BucketAccess, BucketPolicy, BucketRef, Decision, Denied};
+use cairn_policy::{BucketAccess, BucketPolicy, BucketRef, Decision, Denied, NamedHolder};
 
 use super::page::Page;
 use super::{Call, Outcome};
@@ -105,7 +105,8 @@ impl Call<'_> {
         })?;
         let names = BucketRef { namespace: &self.store.account.row.namespace, name: &name };
         let mut policy = BucketPolicy::parse(document.as_bytes(), names).map_err(AdminError::BadPolicy)?;
-        policy.set_user_ids(|arn| (arn == self.store.arn_of(caller)).then(|| caller.row.id.clone()));
+        let own_arn = self.store.arn_of(caller);
+        policy.set_ids(|arn| NamedHolder::parse(arn)?.names(&own_arn).then(|| caller.row.id.clone()));
         Ok(Some(BucketAccess {
             policy: Some(policy.into()),
             ..BucketAccess::private(names, self.store.account.id.clone())

@@ -3,9 +3,10 @@
 use cairn_catalog::query::FindUser;
 use cairn_catalog::rows::{GROUP_KIND, GROUP_NAME_KIND, HolderRow, USER_KIND};
 use cairn_model::admin::{AdminError, Entity, GroupName, RoleName, UserName, UserPath};
-use cairn_model::identity::documents::{LDAP_KIND, ROLE_KIND};
+use cairn_model::identity::documents::{FORMER_ROLE_KIND, LDAP_KIND, ROLE_KIND};
 use cairn_model::identity::{draw_id, path_of};
 use cairn_model::limits::GROUPS_PER_USER_MAX;
+use cairn_policy::is_strict_id;
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
 
@@ -141,7 +142,10 @@ impl Transaction {
         if let Some(count_max) = count_max {
             self.require_room(kind.word(), count_max).await?;
         }
-        let id = draw_id(&self.model.context().entropy, prefix, 21);
+        let id = match kind {
+            HolderKind::Role => self.draw_unique_id(prefix).await?,
+            _ => draw_id(&self.model.context().entropy, prefix, 21),
+        };
         let mut row = HolderRow { id, path: path.to_string(), created: self.now(), ..HolderRow::default() };
         if kind == HolderKind::Role {
             row.role.session_seconds_max = SESSION_SECONDS_DEFAULT;
@@ -196,7 +200,10 @@ impl Transaction {
         let rest = match holder.kind {
             HolderKind::User if !self.keys_of(&holder.name).await?.is_empty() => "access keys: delete them first",
             HolderKind::Group if !self.members(holder).await?.is_empty() => "members: remove them first",
-            _ => {
+            kind => {
+                if kind == HolderKind::Role && !is_strict_id(&holder.row.id) && self.draws_strict_ids().await? {
+                    self.set(FORMER_ROLE_KIND, &holder.name, Some(holder.row.id.clone().into()));
+                }
                 self.write(holder, None);
                 return Ok(());
             }

@@ -1,47 +1,23 @@
 //! Managed policies and their versions.
 //!
 //! The default version is a document of its own, as in format 1, so the look-up of a caller reads nothing else. A
-//! second document has the details. A policy that only `cairn admin` has changed needs none.
-
-use std::collections::BTreeMap;
+//! second document has the details. A policy from before format 3 that only `cairn admin` has changed has none.
 
 use cairn_catalog::rows::POLICY_KIND;
 use cairn_model::admin::{AdminError, Entity, PolicyName};
-use cairn_model::identity::documents::POLICY_DETAILS_KIND;
+use cairn_model::identity::documents::{POLICY_DETAILS_KIND, PolicyDetails, PolicyVersion};
 use cairn_model::identity::{BUILT_IN_PREFIX, built_in_policy};
-use cairn_policy::IdentityPolicy;
 use cairn_policy::limits::IDENTITY_POLICY_CHARACTERS_MAX;
+use cairn_policy::{IdentityPolicy, is_strict_id};
 use cairn_runtime::boxed;
 use cairn_types::UnixMillis;
-use cairn_types::record::{Record, record};
+use cairn_types::record::Record;
 use ring::digest::{SHA256, digest};
 
 use super::{Transaction, check_size};
 use crate::limits::POLICY_VERSIONS_MAX;
 
 const BUILT_IN_ARN: &str = "arn:aws:iam::aws:policy/";
-
-record! {
-    pub struct PolicyDetails {
-        1 => pub id: String,
-        2 => pub path: String,
-        3 => pub description: String,
-        4 => pub tags: Vec<(String, String)>,
-        5 => pub created: UnixMillis,
-        6 => pub default_version: u64,
-        /// The highest number that a version has had. Numbers are not used again.
-        7 => pub last_version: u64,
-        8 => pub versions: BTreeMap<u64, PolicyVersion>,
-    }
-}
-
-record! {
-    pub struct PolicyVersion {
-        1 => pub created: UnixMillis,
-        /// Not stored for the default version.
-        2 => pub document: String,
-    }
-}
 
 pub struct ManagedPolicy {
     /// The name by which holders refer to the policy. It begins with `aws/` for a built-in policy.
@@ -148,10 +124,17 @@ impl Transaction {
     #[boxed]
     pub async fn set_policy_text(&mut self, name: &PolicyName, document: &str) -> Result<(), AdminError> {
         IdentityPolicy::parse(document.as_bytes()).map_err(AdminError::BadPolicy)?;
-        if self.row(POLICY_KIND, name.as_str()).await?.is_none()
-            && let Some(taken) = self.spelling(POLICY_KIND, name.as_str()).await?.filter(|taken| taken != name.as_str())
-        {
-            return Err(AdminError::Exists(Entity::Policy(taken)));
+        if self.row(POLICY_KIND, name.as_str()).await?.is_none() {
+            if let Some(taken) = self.spelling(POLICY_KIND, name.as_str()).await?.filter(|taken| taken != name.as_str())
+            {
+                return Err(AdminError::Exists(Entity::Policy(taken)));
+            }
+            // Without details, the id follows from the name, and so is the same for every policy of that name.
+            let id = self.draw_unique_id("ANPA").await?;
+            if is_strict_id(&id) {
+                let details = PolicyDetails { id, ..self.plain_details(name.as_str(), self.now()) };
+                self.set(POLICY_DETAILS_KIND, name.as_str(), Some(details.encode()));
+            }
         }
         self.set(POLICY_KIND, name.as_str(), Some(document.to_owned().into()));
         Ok(())

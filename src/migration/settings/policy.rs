@@ -118,7 +118,7 @@ async fn check(
     access: &BucketAccess,
     text: &str,
 ) -> Result<Result<(KeptPolicy, BucketPolicy), String>, ProofError> {
-    match check_bucket_policy(model, access, text.as_bytes()).await {
+    match check_bucket_policy(model, access, &KeptPolicy::default(), text.as_bytes()).await {
         Err(error) if error.code.status().is_server_error() => Err(error.into()),
         Err(error) if error.code == S3ErrorCode::AccessDenied => Ok(Err(BLOCKED.to_owned())),
         checked => Ok(checked.map_err(|error| error.message.into())),

@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::query::{FindAccessKey, FindHolders, HoldersFound};
+use cairn_catalog::query::{FindAccessKey, FindHolders, FindIdentityDocument, HoldersFound};
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
-use cairn_policy::{Issuer, SessionCaller};
+use cairn_policy::{Issuer, SessionCaller, is_strict_id};
 use cairn_runtime::{Instant, boxed};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::planted::Bug;
+use cairn_types::record::Record;
 use cairn_types::{CanonicalId, HasKind};
 
-use super::documents::{LDAP_KIND, ROLE_KIND};
+use super::built_in::BUILT_IN_PREFIX;
+use super::documents::{LDAP_KIND, POLICY_DETAILS_KIND, PolicyDetails, ROLE_KIND};
 use super::found::{Identity, OpenError, path_of};
 use super::token::Source;
 use crate::ldap::{Directory, DirectoryError};
@@ -29,6 +31,7 @@ pub(super) struct SessionSource {
     pub(super) account: CanonicalId,
     pub(super) source: Source,
     pub(super) policy_names: Vec<String>,
+    pub(super) policy_ids: Vec<String>,
 }
 
 pub(super) struct Finder {
@@ -44,6 +47,38 @@ impl Finder {
             Subject::Key(id) => return self.key(id, Vec::new(), deadline).await,
             Subject::Sessions(of) => of,
         };
+        let identity = self.source(of, deadline).await?;
+        // An id never comes back. So if the ids fit afterwards, the texts that were read belong to them.
+        if self.strict_policy_ids(of, deadline).await? == of.policy_ids {
+            Ok(identity)
+        } else {
+            Err(LookupError::Unknown)
+        }
+    }
+
+    /// Returns the sorted strict ids of the policies that have the names of the session policies today.
+    async fn strict_policy_ids(&self, of: &SessionSource, deadline: Instant) -> Result<Vec<String>, LookupError> {
+        let mut ids = Vec::new();
+        for name in of.policy_names.iter().filter(|name| !name.starts_with(BUILT_IN_PREFIX)) {
+            let query = FindIdentityDocument {
+                account: of.account.clone(),
+                kind: POLICY_DETAILS_KIND.to_owned(),
+                name: name.clone(),
+                ..FindIdentityDocument::default()
+            };
+            let row = match self.metadata.query(Route::ROOT, query, deadline).await {
+                Err(MetadataError::Refused(Refusal::NoSuchEntity)) => continue,
+                row => row?,
+            };
+            let details = PolicyDetails::decode(row.document).map_err(|_| LookupError::Unknown)?;
+            ids.extend(Some(details.id).filter(|id| is_strict_id(id)));
+        }
+        ids.sort();
+        Ok(ids)
+    }
+
+    async fn source(&self, of: &SessionSource, deadline: Instant) -> Result<Identity, LookupError> {
+        let mut of_outer_groups = Vec::new();
         let (found, name, issuer) = match &of.source {
             Source::Key(key) => {
                 let identity = self.key(&key.id, of.policy_names.clone(), deadline).await?;
@@ -66,11 +101,21 @@ impl Finder {
                 let settings =
                     self.directory.settings(deadline).await?.filter(|settings| settings.id == user.directory);
                 let names = self.directory.entries_of(settings.ok_or(LookupError::Unknown)?, user).await?;
-                (self.holders(of, LDAP_KIND, names, deadline).await?, user.user_name.to_lowercase(), Issuer::Directory)
+                if !names.outer_groups.is_empty() {
+                    of_outer_groups = match self.holders(of, LDAP_KIND, names.outer_groups, deadline).await {
+                        Err(LookupError::Unknown) => Vec::new(),
+                        found => found?.grants.policies,
+                    };
+                }
+                (
+                    self.holders(of, LDAP_KIND, names.direct, deadline).await?,
+                    user.user_name.to_lowercase(),
+                    Issuer::Directory,
+                )
             }
         };
         let caller = SessionCaller { id: of.account.clone(), account: found.account.account, name, issuer };
-        Ok(Identity::of_holders(caller, found)?)
+        Ok(Identity::of_holders(caller, found)?.denied_by(&of_outer_groups)?)
     }
 
     async fn key(&self, id: &str, session_policies: Vec<String>, deadline: Instant) -> Result<Identity, LookupError> {

@@ -184,8 +184,8 @@ impl NamedPrincipal {
 }
 
 /// Matches a session against a named role. Without `role_id`, a right goes only to the role that had the name when the
-/// upgrade to format 3 was finished. A `Deny` without the id applies to every role of the name, because its author could
-/// have meant a role that was still to come.
+/// upgrade to format 3 was finished. A `Deny` without the id applies to every role of the name, because its author
+/// could have meant a role that was still to come.
 fn role_match(
     named: &NamedHolder,
     role_id: Option<&str>,
@@ -244,4 +244,28 @@ fn parse_kinds(json: Json) -> Result<Vec<NamedPrincipal>, PolicyError> {
 pub(super) fn parse_canonical(text: &str) -> Option<NamedPrincipal> {
     let is_id = text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     is_id.then(|| NamedPrincipal::Canonical(CanonicalId { digits: text.to_ascii_lowercase() }))
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_types::CanonicalId;
+
+    use super::{Effect, Issuer, NamedHolder, SessionCaller, role_match};
+
+    #[test]
+    fn a_bare_name_gives_no_right_to_a_role_with_a_strict_id_but_still_denies_it() {
+        let named = NamedHolder::parse("arn:aws:iam::222222222222:role/r").expect("a role");
+        for (stored_id, own_id, is_allowed, is_denied) in [
+            (None, "AROA1", true, true),
+            (None, "AROA9Z1", false, true),
+            (Some("AROA9Z1"), "AROA9Z1", true, true),
+            (Some("AROA1"), "AROA9Z1", false, false),
+        ] {
+            let issuer = Issuer::Role { path: "/".to_owned(), name: "r".to_owned(), role_id: own_id.to_owned() };
+            let session =
+                SessionCaller { id: CanonicalId::default(), account: named.account, name: "s".into(), issuer };
+            let matches = |effect| role_match(&named, stored_id, &session, effect).is_some();
+            assert_eq!([Effect::Allow, Effect::Deny].map(matches), [is_allowed, is_denied], "{stored_id:?}, {own_id}");
+        }
+    }
 }

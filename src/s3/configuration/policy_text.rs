@@ -9,7 +9,7 @@ use crate::limits::POLICY_BYTES_MAX;
 use crate::response::{Response, ResponseBody};
 use crate::xml::XmlWriter;
 
-/// The JSON text of a bucket policy. This module does not interpret it. Clients get it back exactly as it was sent.
+/// The JSON text of a bucket policy. This module does not interpret it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BucketPolicyText(String);
 
@@ -38,6 +38,11 @@ impl BucketPolicyText {
             Ok(text) if text.trim_start().starts_with('{') => Ok(Self(text.to_owned())),
             Ok(_) | Err(_) => Err(S3ErrorCode::MalformedPolicy.into()),
         }
+    }
+
+    /// Takes the text for `GetBucketPolicy`, which can exceed the limit after a user got a longer name.
+    pub fn shown(text: String) -> Self {
+        Self(text)
     }
 
     pub fn as_str(&self) -> &str {

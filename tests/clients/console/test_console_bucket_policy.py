@@ -134,15 +134,12 @@ def test_the_denial_of_a_renamed_user_is_never_dropped(visit, tenant):
     tenant.set_bucket_policy(deny("s3:*", tenant.objects, Principal={"AWS": tenant.arn("user/bob")}))
     tenant.iam.update_user(UserName="bob", NewUserName="robert")
     console = settings_of(visit, tenant)
-    enter(console, "Add statement", {"Who": tenant.account.arn})
-    console.click("Save")
-    console.sees("The renamed user is then no longer denied")
-    console.click("I understand, save")
-    console.sees("who was deleted or renamed")
+    console.sees(tenant.arn("user/robert"))
+    change(console, "Add statement", {"Who": tenant.account.arn})
     assert tenant.rights(bob) == "l"
 
 
-def test_saving_asks_before_it_admits_the_namesake_of_a_deleted_user(visit, tenant):
+def test_saving_does_not_admit_the_namesake_of_a_deleted_user(visit, tenant):
     for name in ("ann", "bob"):
         tenant.iam.create_user(UserName=name)
     tenant.set_bucket_policy(allow("s3:*", tenant.objects, Principal={"AWS": tenant.arn("user/ann")}))
@@ -150,9 +147,7 @@ def test_saving_asks_before_it_admits_the_namesake_of_a_deleted_user(visit, tena
     newcomer = tenant.user("ann")
     assert tenant.rights(newcomer) == ""
     console = settings_of(visit, tenant)
-    enter(console, "Add statement", {"Who": tenant.arn("user/bob")})
-    console.click("Save")
-    console.sees(f"by name again: {tenant.arn('user/ann')}.")
+    change(console, "Add statement", {"Who": tenant.arn("user/bob")})
     assert tenant.rights(newcomer) == ""
 
 
@@ -170,23 +165,22 @@ def test_a_public_folder_leaves_its_neighbours_closed(visit, tenant):
     assert [anybody_reads(tenant, key) for key in keys] == [True, False]
 
 
-def test_deleted_users_are_dropped_and_the_rest_keeps_its_meaning(visit, tenant):
-    ann, bob = (tenant.iam.create_user(UserName=name)["User"]["Arn"] for name in ("ann", "bob"))
+def test_deleted_accounts_are_dropped_and_the_rest_keeps_its_meaning(visit, tenant):
+    accounts = [new_account(tenant.store) for _ in range(2)]
+    ann, bob = (account.arn for account in accounts)
     tenant.set_bucket_policy(
         allow("s3:PutObject", tenant.objects, Principal={"AWS": ann}),
         allow("s3:GetObjectTagging", tenant.objects, Principal={"AWS": ann}),
         allow("s3:GetObject", tenant.objects, Principal={"AWS": [ann, tenant.account.arn]}),
         deny("s3:DeleteObject", tenant.objects, NotPrincipal={"AWS": bob}),
     )
-    for name in ("ann", "bob"):
-        tenant.iam.delete_user(UserName=name)
+    for account in accounts:
+        account.admin.call("account", "delete", account.account_id)
     console = settings_of(visit, tenant)
     console.click("Delete statement No. 1")
     console.click("Delete")
     for arn in (ann, bob):
-        console.click("I understand, save")
         console.sees(f"{arn} no longer exists")
-        console.sees("its exemptions from denials")
         console.click("Remove and save")
     console.sees("Policy: saved")
     assert json.loads(tenant.s3.get_bucket_policy(Bucket=tenant.bucket)["Policy"])["Statement"] == [
@@ -253,3 +247,12 @@ def test_a_long_number_survives_the_text_and_the_form(visit, tenant):
     change(console, "Edit as text: Policy", {})
     change(console, "Add statement", {"Who": tenant.account.arn})
     assert str(number) in tenant.s3.get_bucket_policy(Bucket=tenant.bucket)["Policy"]
+
+
+def test_the_mark_of_a_public_bucket_follows_the_block_of_its_account(tenant, visit):
+    tenant.set_bucket_policy(allow("s3:GetObject", tenant.objects, Principal="*"))
+    console = visit(tenant.store, f"settings?bucket={tenant.bucket}", tenant.account)
+    console.sees("opens this bucket")
+    tenant.account.admin.call("account", "block-public-access", tenant.account.account_id)
+    console.page.reload()
+    console.sees("closed to the public")

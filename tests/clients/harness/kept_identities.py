@@ -40,6 +40,8 @@ def keep_identities(store: Deployment) -> None:
     role = tenant.role("worker", allow("s3:ListBucket"), Description="Lists", MaxSessionDuration=7_200)
     tenant.admin("role", "revoke", "worker")
     tenant.admin("provider", "set", PROVIDER, "--client-id", "cairn", "--default-role", "worker")
+    tenant.role("chained", trust=trusting([role, tenant.role("gone")]))
+    tenant.iam.delete_role(RoleName="gone")
     keep_directory(tenant)
     keep_console_sign_ins(tenant)
     minio = minio_admin(store)
@@ -47,7 +49,8 @@ def keep_identities(store: Deployment) -> None:
     minio.user_add(DISABLED_USER.access_key, DISABLED_USER.secret_key)
     minio.user_disable(DISABLED_USER.access_key)
     owner = Keys(tenant.account.access_key, tenant.account.secret_key)
-    kept = {"owner": asdict(owner), "ann": asdict(ann), "session": asdict(tenant.assume(role))}
+    session = tenant.assume(role, PolicyArns=[{"arn": limit}])
+    kept = {"owner": asdict(owner), "ann": asdict(ann), "session": asdict(session)}
     kept |= {"role": role, "bucket": tenant.bucket, "shown": shown(store, owner)}
     (store.directory / IDENTITIES_FILE).write_text(json.dumps(kept))
 

@@ -1,4 +1,5 @@
-//! `?policy` and `?policyStatus`: clients get the text with the present names of its principals. Access checks use a compiled form.
+//! `?policy` and `?policyStatus`: clients get the text with the present names of its principals.
+//! Access checks use a compiled form.
 
 use std::sync::Arc;
 

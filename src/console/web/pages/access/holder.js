@@ -89,9 +89,7 @@ function summaryCard(identities, holder, details) {
 
 /** @type {(identities: Identities, role: string) => Child} */
 function trustCard(identities, role) {
-  const note =
-    "Saving looks up users by name again. A new user with the name of a deleted or renamed one takes its place.";
-  const stored = { ...identities.trust(role), note };
+  const stored = identities.trust(role);
   return card(
     { title: "Trust policy", text: "Says who may assume the role. A change does not end running sessions." },
     view({ load: stored.read, render: (text) => editor(identities, { stored, text, templates: TRUST_TEMPLATES }) }),

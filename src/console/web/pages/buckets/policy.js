@@ -91,7 +91,7 @@ function add(editor) {
 }
 
 /**
- * Offers to drop a deleted user or account. The server refuses every change while the policy names one.
+ * Offers to drop a deleted account. The server refuses every change while the policy names one.
  * @type {import("./editor.js").Remedy}
  */
 async function remedy(refusal, bucket, sent) {
@@ -99,24 +99,10 @@ async function remedy(refusal, bucket, sent) {
   if (!gone) return mentionBlock("BlockPublicPolicy")(refusal, bucket, sent);
   const { text } = await readDocument(bucket, "policy");
   if (gone === "*" || ![text, String(sent)].every((policy) => namedIn(policy).includes(gone))) throw refusal;
-  // The stored policy still binds a user who was only renamed.
-  const isDenial = (/** @type {import("../../lib/policy.js").Statement} */ one) =>
-    one.Effect === "Deny" && one.Principal && namedIn(JSON.stringify({ Statement: one })).includes(gone);
-  if (statementsOf(String(sent)).some(isDenial)) {
-    throw new Error(
-      `A denial names ${gone}, who was deleted or renamed. Edit the policy as text: write the new name, or remove the old one.`,
-    );
-  }
   await requireConsent(
-    { title: "Remove a deleted user or account from the policy?", submit: "Remove and save" },
-    h(
-      "p",
-      {},
-      h("code", { class: "name" }, gone),
-      " no longer exists, or has a new name. A policy that names it cannot be saved.",
-    ),
+    { title: "Remove a deleted account from the policy?", submit: "Remove and save" },
+    h("p", {}, h("code", { class: "name" }, gone), " no longer exists. A policy that names it cannot be saved."),
     h("p", {}, "The console can remove it from every statement. This changes nobody else's rights."),
-    h("p", {}, "A renamed user then loses its rights in this policy, and its exemptions from denials."),
   );
   return (policy) => withoutPrincipal(policy, gone);
 }

@@ -85,14 +85,9 @@ export function widenings(before, next) {
       !statementsOf(next).some((other) => exemptsFewer(other, one) && ruleOf(other, next) === ruleOf(one, before)) &&
       (one.NotPrincipal || principalsOf(one).includes("*") || statementsOf(next).some(isPublic)),
   );
-  const users = namedIn(next).filter((name) => name.includes(":user/") && namedIn(before).includes(name));
   return [
     ...opened.map((one) => `This can make data public, with no sign-in. ${describe(one)}`),
     ...lifted.map((one) => `This can make data public, because it changes or deletes a denial. ${describe(one)}`),
-    users.length > 0 &&
-      `Saving looks up these users by name again: ${users.join(", ")}. ` +
-        "If one was deleted or renamed and a new user has the name, its rights and denials pass to the new user. " +
-        "The renamed user is then no longer denied.",
   ];
 }
 
