@@ -181,8 +181,6 @@ def test_a_rule_replicates_only_keys_that_its_author_may_read_and_write(store, t
     with refused(403, "AccessDenied"):
         set_rules(no_decrypter, vault, rule(mine, to=to_default_key, **KMS_OBJECTS))
     set_rules(no_decrypter, vault, rule(mine))
-    # A rule that stays as it is gives nothing away.
-    set_rules(no_reader, vault, rule(mine))
     tenant.s3.delete_bucket_replication(Bucket=vault)
 
     no_writer, no_deleter = (denied(tenant, action).client(store) for action in ["s3:PutObject", "s3:DeleteObject"])

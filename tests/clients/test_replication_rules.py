@@ -151,6 +151,11 @@ def test_reading_and_changing_rules_need_their_own_rights(store, s3, versioned):
     statement = {"Effect": "Allow", "Principal": {"AWS": account.arn}, "Action": "s3:ReplicateObject"}
     statement["Resource"] = f"arn:aws:s3:::{destination}/*"
     s3.put_bucket_policy(Bucket=destination, Policy=json.dumps({"Statement": [statement]}))
+    with refused(403, "AccessDenied"):
+        set_rules(other, source, rule(destination, 2))
+    statement["Action"] = ["s3:PutReplicationConfiguration", "s3:GetObject"]
+    statement["Resource"] = [f"arn:aws:s3:::{source}", f"arn:aws:s3:::{source}/*"]
+    s3.put_bucket_policy(Bucket=source, Policy=json.dumps({"Statement": [statement]}))
     set_rules(other, source, rule(destination, 2))
     assert rules_of(s3, source) == [rule(destination, 2)]
 

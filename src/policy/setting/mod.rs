@@ -1,7 +1,7 @@
 //! The table of settings that let others, or a background job, read or write. A setting needs the rights that it gives
 //! away: otherwise a user who is denied reading could replicate the bucket, and read the replicas.
 //!
-//! A right is demanded for an effect. So an ACL or a rule counts only with the parts that it adds.
+//! A right is demanded for an effect. So an ACL counts only with the grants that it adds.
 //! `docs/reference/rights-of-settings.md` shows the table to users.
 
 mod acl;

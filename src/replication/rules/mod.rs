@@ -152,14 +152,6 @@ impl Rule {
         Self { s3, destination, destination_owner: None, options, filters: Vec::new(), route_added: None }
     }
 
-    /// Returns whether a client has sent this rule back unchanged.
-    pub fn says_the_same_as(&self, other: &Self) -> bool {
-        self.s3 == other.s3
-            && self.destination == other.destination
-            && self.destination_owner == other.destination_owner
-            && self.options == other.options
-    }
-
     /// Returns the prefixes with one of which every selected key begins.
     pub fn prefixes(&self) -> Vec<&str> {
         match self.options.prefixes.as_slice() {

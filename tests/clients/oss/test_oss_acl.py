@@ -1,5 +1,7 @@
 """ACLs keep the meaning of the dialect that set them, for requests of both dialects."""
 
+import json
+
 import oss2
 import pytest
 from botocore import UNSIGNED
@@ -135,11 +137,50 @@ def test_an_acl_of_s3_keeps_its_meaning(s3, oss, bucket, store, other):
     for canned in ("authenticated-read", "public-read"):
         s3.put_bucket_acl(Bucket=bucket, ACL=canned)
         assert (status_of(stranger.list_objects), status_of(stranger.get_object, "key")) == (200, 403)
-        assert oss.get_bucket_info().acl.grant == "private"
+        assert oss.get_bucket_info().acl.grant == "public-read"
         with oss_refused(409, "NotExpressible"):
             oss.get_bucket_acl()
     s3.put_object_acl(Bucket=bucket, Key="key", ACL="public-read-write")
     assert (oss.get_object_acl("key").acl, status_of(stranger.delete_object, "key")) == ("public-read", 403)
+
+
+def test_bucket_info_never_calls_an_open_bucket_private(s3, oss, bucket):
+    def shown():
+        return oss.get_bucket_info().acl.grant
+
+    everybody = "uri=http://acs.amazonaws.com/groups/global/AllUsers"
+    for grant in ({"ACL": "public-read-write"}, {"GrantWrite": everybody}, {"GrantWriteACP": everybody}):
+        s3.put_bucket_acl(Bucket=bucket, **grant)
+        assert shown() == "public-read-write", grant
+    s3.put_bucket_acl(Bucket=bucket, ACL="private")
+    office = {"Condition": {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}}
+    for action, more, word in [
+        ("s3:GetObject", {}, "public-read"),
+        ("s3:PutObject", office, "private"),
+        ("s3:DeleteObject", {}, "public-read-write"),
+    ]:
+        statement = allow(action, f"arn:aws:s3:::{bucket}/open/*", Principal="*", **more)
+        s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [statement]}))
+        assert shown() == word, action
+    s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
+    block = {"IgnorePublicAcls": True, "RestrictPublicBuckets": True}
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=block)
+    assert shown() == "private"
+
+
+def test_s3_shows_that_objects_inherit_a_public_acl_of_oss(s3, oss, bucket):
+    def public_grants(key):
+        grants = s3.get_object_acl(Bucket=bucket, Key=key)["Grants"]
+        return [grant["Permission"] for grant in grants if grant["Grantee"]["Type"] == "Group"]
+
+    for word in ("default", "private"):
+        oss.put_object(word, b"text", headers=acl(word))
+    for word, wanted in (("public-read", ["READ"]), ("public-read-write", ["READ", "WRITE"])):
+        oss.put_bucket_acl(word)
+        assert (public_grants("default"), public_grants("private")) == (wanted, [])
+        assert s3.get_bucket_policy_status(Bucket=bucket)["PolicyStatus"]["IsPublic"]
+    oss.put_bucket_acl("private")
+    assert public_grants("default") == []
 
 
 def test_an_s3_tool_can_write_back_an_acl_of_oss(s3, oss, bucket):
@@ -202,7 +243,7 @@ def test_a_private_object_stays_private_in_a_public_destination(store, changes_o
         pair.wait_for_replica(word)
         assert status_of(visitor.get_object, Bucket=pair.destination, Key=word) == status
     deleted = status_of(visitor.delete_object, Bucket=pair.destination, Key="public-read-write")
-    assert deleted == (403 if changes_owner else 200)
+    assert deleted == 403
     pair.source_s3.delete_bucket_replication(Bucket=pair.source)
 
 

@@ -88,7 +88,7 @@ pub(crate) fn removal_of(bucket: &Bucket, id: &str) -> Result<Change, S3Error> {
     Ok(Change::rules(rules))
 }
 
-/// Checks that the caller may read the keys that each new rule selects, and may write them at its destination.
+/// Checks that the caller may read the keys that each rule selects, and may write them at its destination.
 ///
 /// Replication works with the rights of the source bucket's owner. Without this check, a caller could use a rule to
 /// borrow those rights. The owning account itself skips the check; its users do not.
@@ -99,8 +99,7 @@ async fn require_given_rights(exchange: &Exchange, source: &AuthorisedBucket, ru
     {
         return Ok(());
     }
-    let old = stored(source.configuration()).unwrap_or_default().rules;
-    for rule in rules.iter().filter(|rule| !old.iter().any(|old| old.says_the_same_as(rule))) {
+    for rule in rules {
         // A remote is the decision of an administrator, and has no policy here.
         let destination =
             if rule.is_to_remote() { None } else { Some(access_at_destination(exchange, source, rule).await?) };
