@@ -77,6 +77,8 @@ const EXAMPLES: &[&str] = &[
     "cairn admin account disable sales",
     "cairn admin account enable sales",
     "cairn admin account set-compartment sales /sandbox",
+    "cairn admin account block-public-access sales",
+    "cairn admin account unblock-public-access sales",
     "cairn admin account delete sales",
     "cairn admin user create alice --account sales",
     "cairn admin user list --account sales",

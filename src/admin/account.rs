@@ -10,9 +10,10 @@ use cairn_model::admin::{
     NamespaceName, Perform,
 };
 use cairn_model::failover::note_deletion;
-use cairn_model::unfinished_upgrade;
+use cairn_model::{set_account_block, unfinished_upgrade};
 use cairn_runtime::boxed;
 use cairn_s3::configuration::Compartment;
+use cairn_types::s3::PublicAccessBlock;
 use cairn_types::{AccountId, CanonicalId};
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +69,8 @@ pub struct ShowAccount {
     pub account: AccountReference,
 }
 
-/// Enables or disables an account. While it is disabled, its access keys and those of its users are refused.
+/// Enables or disables an account. While it is disabled, its access keys and those of its users are refused,
+/// and its buckets answer nobody.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetAccountState {
@@ -83,6 +85,37 @@ pub struct SetDefaultCompartment {
     pub account: AccountReference,
     /// A path such as `/finance/eu`, or `/`.
     pub compartment: String,
+}
+
+/// Replaces or removes the public access block that applies to all buckets of an account.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetPublicAccessBlock {
+    pub account: AccountReference,
+    /// Absent removes the block.
+    pub block: Option<BlockSwitches>,
+}
+
+/// The four switches of a public access block.
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+#[serde(deny_unknown_fields)]
+pub struct BlockSwitches {
+    /// Refuses requests that set a public ACL.
+    pub block_public_acls: bool,
+    /// Ignores the public grants of ACLs.
+    pub ignore_public_acls: bool,
+    /// Refuses requests that set a public policy.
+    pub block_public_policy: bool,
+    /// Lets a public policy grant nothing outside the account.
+    pub restrict_public_buckets: bool,
+}
+
+impl From<BlockSwitches> for PublicAccessBlock {
+    fn from(block: BlockSwitches) -> Self {
+        let BlockSwitches { block_public_acls, ignore_public_acls, block_public_policy, restrict_public_buckets } =
+            block;
+        Self { block_public_acls, ignore_public_acls, block_public_policy, restrict_public_buckets }
+    }
 }
 
 /// Deletes an account together with its own access keys and policies. The account must have no users and no buckets.
@@ -102,6 +135,9 @@ pub struct AccountInfo {
     /// The compartment of new buckets. Absent means `/`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_compartment: Option<String>,
+    /// Applies to all buckets of the account, in addition to their own blocks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_access_block: Option<BlockSwitches>,
     pub state: EnabledState,
     /// Whether the account may administer the cluster.
     pub administrator: bool,
@@ -119,6 +155,12 @@ impl AccountInfo {
             email: row.email,
             namespace: (!row.namespace.is_empty()).then_some(row.namespace),
             default_compartment: row.default_compartment,
+            public_access_block: row.public_access_block.map(|block| BlockSwitches {
+                block_public_acls: block.block_public_acls,
+                ignore_public_acls: block.ignore_public_acls,
+                block_public_policy: block.block_public_policy,
+                restrict_public_buckets: block.restrict_public_buckets,
+            }),
             state: match row.state {
                 AccountState::Active => EnabledState::Active,
                 AccountState::Disabled => EnabledState::Disabled,
@@ -252,6 +294,21 @@ impl Perform for SetDefaultCompartment {
         let mut found = by.account_to_change(Some(&self.account)).await?;
         found.row.default_compartment = compartment.into_stored();
         replace(by, found, &self.account).await
+    }
+}
+
+impl Perform for SetPublicAccessBlock {
+    type Answer = AccountInfo;
+
+    fn about(&self) -> String {
+        let names = self.block.map(PublicAccessBlock::from).unwrap_or_default().names();
+        format!("{}: public access block {names:?}", Entity::Account(self.account.to_string()))
+    }
+
+    #[boxed]
+    async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
+        let found = by.account(Some(&self.account)).await?;
+        set_account_block(&by.model, &found.id, self.block.map(PublicAccessBlock::from)).await.map(AccountInfo::of)
     }
 }
 

@@ -37,10 +37,12 @@ routes! {
         POST "/admin/v1/account/list", Viewer, Perform(account::ListAccounts);
         /// Shows one account.
         POST "/admin/v1/account/show", Viewer, Perform(account::ShowAccount);
-        /// Enables or disables an account, with its access keys and those of its users.
+        /// Enables or disables an account, with its buckets, its access keys and those of its users.
         POST "/admin/v1/account/set-state", Administrator, Perform(account::SetAccountState);
         /// Chooses the compartment of an account's new buckets.
         POST "/admin/v1/account/set-compartment", Administrator, Perform(account::SetDefaultCompartment);
+        /// Replaces or removes the public access block of an account.
+        POST "/admin/v1/account/set-public-access-block", Administrator, Perform(account::SetPublicAccessBlock);
         /// Deletes an account that has no users and no buckets.
         POST "/admin/v1/account/delete", Administrator, Perform(account::DeleteAccount);
     }

@@ -32,6 +32,8 @@ record! {
     pub struct RateDemand {
         /// The accounts with a limit that have used this gateway lately.
         1 => pub accounts: BTreeMap<AccountId, Fractions>,
+        /// The same for unsigned requests to the buckets of these accounts, which have an allowance of their own.
+        2 => pub unsigned: BTreeMap<AccountId, Fractions>,
     }
 }
 
@@ -42,6 +44,8 @@ record! {
         1 => pub accounts: BTreeMap<AccountId, Fractions>,
         /// Number of gateways that report. All other accounts begin with an even share.
         2 => pub gateways: u32,
+        /// The shares for unsigned requests. An earlier release sends none, and the gateway then uses even shares.
+        3 => pub unsigned: BTreeMap<AccountId, Fractions>,
     }
 }
 
@@ -53,17 +57,34 @@ impl DemandBoard {
     /// Notes a gateway's demand, and returns its shares.
     pub(crate) fn report(&mut self, gateway: SessionId, mut demand: RateDemand, now: Instant) -> RateShares {
         self.0.retain(|other, (reported, _)| *other != gateway && now < *reported + DEMAND_LIFETIME);
-        while demand.accounts.len() > RATE_LIMITS_MAX {
-            demand.accounts.pop_last();
+        for accounts in [&mut demand.accounts, &mut demand.unsigned] {
+            while accounts.len() > RATE_LIMITS_MAX {
+                accounts.pop_last();
+            }
         }
-        let mut shares = RateShares { gateways: self.0.len() as u32 + 1, ..RateShares::default() };
-        for (account, own) in &demand.accounts {
-            let others = self.0.values().filter_map(|(_, other)| other.accounts.get(account));
+        let shares = RateShares {
+            accounts: self.shares(&demand, |demand| &demand.accounts),
+            unsigned: self.shares(&demand, |demand| &demand.unsigned),
+            gateways: self.0.len() as u32 + 1,
+            ..RateShares::default()
+        };
+        self.0.insert(gateway, (now, demand));
+        shares
+    }
+
+    /// Divides the allowances that `part` selects, between the reporter of `demand` and the gateways on the board.
+    fn shares(
+        &self,
+        demand: &RateDemand,
+        part: fn(&RateDemand) -> &BTreeMap<AccountId, Fractions>,
+    ) -> BTreeMap<AccountId, Fractions> {
+        let mut shares = BTreeMap::new();
+        for (account, own) in part(demand) {
+            let others = self.0.values().filter_map(|(_, other)| part(other).get(account));
             let (requests, bytes) = others.map(|other| (other.requests, other.bytes)).unzip();
             let share = Fractions { requests: fair_share(own.requests, requests), bytes: fair_share(own.bytes, bytes) };
-            shares.accounts.insert(*account, share);
+            shares.insert(*account, share);
         }
-        self.0.insert(gateway, (now, demand));
         shares
     }
 }

@@ -22,7 +22,8 @@ pub(crate) fn deadline(model: &Model) -> Instant {
 #[boxed]
 pub(crate) async fn load(model: &Model, bucket: BucketId) -> Result<Arc<Bucket>, MetadataError> {
     let query = FindBucket { bucket, ..FindBucket::default() };
-    Ok(Arc::new(Bucket::of(*model.metadata().query(Route::ROOT, query, deadline(model)).await?)))
+    let found = model.metadata().query(Route::ROOT, query, deadline(model)).await?;
+    model.accounts().apply_to(Arc::new(Bucket::of(*found))).await
 }
 
 #[boxed]

@@ -16,10 +16,7 @@ use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::rows::{ObjectMeta, Requester};
 use cairn_encryption::PartSalt;
 use cairn_objects::{ObjectError, PutRequest, ReadRequest, StageTarget};
-use cairn_policy::{
-    AccessedResource, Acl, Action, ConditionKey, Decision, Denied, Fact, ObjectState, Principal, Question,
-    RequestContext, ServiceCaller, Value, Values, decide,
-};
+use cairn_policy::{Acl, ConditionKey, Connection, Fact, Principal, RequestContext, ServiceCaller, Value, Values};
 use cairn_runtime::boxed;
 use cairn_s3::address::Namespace;
 use cairn_s3::encryption::RequestedEncryption;
@@ -32,6 +29,7 @@ use crate::Model;
 use crate::buckets::{Bucket, QualifiedName, admit_version, require_writable, unreadable_default};
 use crate::encryption::{ChosenEncryption, KeyOwners, NewEncryption, choose, seal};
 use crate::generic_error::Chain;
+use crate::lasting::{Lapse, RuleWrite, Work, review};
 use crate::limits::{DELIVERY_ATTEMPTS_MAX, DELIVERY_PAUSE, DELIVERY_WAIT_MAX};
 use crate::other_regions::OtherRegions;
 
@@ -187,7 +185,7 @@ impl Deliverer {
             requested: chosen.as_ref().filter(|_| request.encryption.method.is_some()),
         };
         if self.needs_right {
-            require_right(request, writer, &bucket, &values)?;
+            self.require_right(request, writer, &bucket, &values).await?;
         }
         require_writable(&self.model, &*self.regions, &bucket).await?;
         let encryption = match &chosen {
@@ -195,6 +193,39 @@ impl Deliverer {
             None => None,
         };
         Ok(Accepted { acl: acl_of(&bucket, request.options.grants)?, bucket, encryption })
+    }
+
+    async fn require_right(
+        &self,
+        request: &DeliveryRequest<'_>,
+        source_account: AccountId,
+        destination: &Bucket,
+        values: &ConditionValues<'_>,
+    ) -> Result<(), S3Error> {
+        let caller = ServiceCaller {
+            name: request.service,
+            source_arn: format!("arn:aws:s3:::{}", request.source.access.name.as_str()),
+            source_account,
+            source_owner: request.source.access.owner.clone(),
+        };
+        let prefix = request.options.right_for.map(|prefix| ObjectKey::parse(prefix.to_owned()).unwrap_or_default());
+        let write = RuleWrite {
+            owner: &request.source.access.owner,
+            principal: &Principal::Service(Box::new(caller)),
+            target: destination,
+            key: prefix.as_ref().unwrap_or(&request.key),
+            context: values,
+            has_lent_right: request.options.has_lent_right,
+        };
+        review(self.model.identities(), Work::Write(&write)).await.map(drop).map_err(|lapse| match lapse {
+            // Callers keep their object after an outage, and may drop it after a refusal.
+            Lapse::Paused => unavailable(&lapse),
+            Lapse::TargetDisabled => denied("The destination's account is disabled.".to_owned()),
+            Lapse::Denied => {
+                denied(format!("The destination's policy must allow s3:PutObject to the service {}.", request.service))
+            }
+            Lapse::Failed(error) => error,
+        })
     }
 
     #[boxed]
@@ -222,39 +253,17 @@ fn acl_of(destination: &Bucket, grants: &[Grant]) -> Result<Option<Bytes>, S3Err
     Ok(Some(acl.encode()))
 }
 
-fn require_right(
-    request: &DeliveryRequest<'_>,
-    source_account: AccountId,
-    destination: &Bucket,
-    values: &ConditionValues<'_>,
-) -> Result<(), S3Error> {
-    if let Some(fault) = &destination.fault {
-        return Err(unreadable_default(fault));
-    }
-    let caller = ServiceCaller {
-        name: request.service,
-        source_arn: format!("arn:aws:s3:::{}", request.source.access.name.as_str()),
-        source_account,
-        source_owner: request.source.access.owner.clone(),
-    };
-    let prefix = request.options.right_for.map(|prefix| ObjectKey::parse(prefix.to_owned()).unwrap_or_default());
-    let question = Question {
-        principal: &Principal::Service(Box::new(caller)),
-        identity_policies: &[],
-        ceilings: &[],
-        action: Action::PutObject,
-        resource: AccessedResource::Object {
-            bucket: &destination.access,
-            key: prefix.as_ref().unwrap_or(&request.key),
-            state: ObjectState::Absent,
-        },
-        context: values,
-    };
-    let decision = decide(&question);
-    if decision.is_allowed() || (request.options.has_lent_right && decision == Decision::Deny(Denied::NoGrant)) {
-        return Ok(());
-    }
-    Err(denied(format!("The destination's policy must allow s3:PutObject to the service {}.", request.service)))
+/// Checks that the bucket's own mirror rule may store a copy under `key`. The rule writes as the bucket's account.
+#[boxed]
+pub async fn review_mirrored(model: &Model, bucket: &Bucket, key: &ObjectKey) -> Result<(), Lapse> {
+    let owner = &bucket.access.owner;
+    let account = model.accounts().find(owner).await.map_err(Lapse::Failed)?.number().ok_or(Lapse::Denied)?;
+    let values =
+        ConditionValues { now: model.context().clock.wall(), region: &model.settings().region, requested: None };
+    let principal = Principal::Account { id: owner.clone(), account };
+    let write =
+        RuleWrite { owner, principal: &principal, target: bucket, key, context: &values, has_lent_right: false };
+    review(model.identities(), Work::Write(&write)).await.map(drop)
 }
 
 /// Shows a delivery to policies as a PUT over TLS with the canned ACL `bucket-owner-full-control`.
@@ -266,6 +275,10 @@ struct ConditionValues<'a> {
 }
 
 impl RequestContext for ConditionValues<'_> {
+    fn connection(&self) -> Connection {
+        Connection::Absent
+    }
+
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         const ENCRYPTION: &str = "x-amz-server-side-encryption";
         Values::One(match (key.fact(), self.requested) {

@@ -109,6 +109,12 @@ pub const CALLBACK_KEY_THREADS_MAX: usize = 2;
 
 /// Longest call to the LDAP directory, with the wait for a place.
 pub const LDAP_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Time after which a call also tries the next LDAP server, or the next address of a server.
+pub const LDAP_SERVER_WAIT: Duration = Duration::from_secs(2);
+/// Maximum number of URLs of the directory. One call can have a connection to each of their addresses.
+pub const LDAP_SERVERS_MAX: usize = 8;
+/// Groups whose outer groups one search asks for. With 100 bytes for each, the filter stays near 10 KB.
+pub const LDAP_GROUPS_PER_SEARCH: usize = 100;
 /// Maximum number of sign-ins that one gateway has in flight at the directory. As many other calls can run.
 pub const LDAP_CALLS_MAX: usize = 16;
 /// Maximum number of groups of an LDAP user. One query to the catalog takes the user and all groups.
@@ -129,6 +135,8 @@ pub const POLICIES_PER_USER_MAX: usize = 10;
 /// Maximum number of groups of one user, as in IAM.
 pub const GROUPS_PER_USER_MAX: usize = 10;
 
+/// Maximum number of accounts whose standing is cached; each takes about 200 bytes.
+pub const ACCOUNTS_KEPT_MAX: usize = 16_384;
 /// Maximum number of account names in the cache; each takes about 200 bytes.
 pub const ACCOUNT_NAMES_KEPT_MAX: usize = 16_384;
 

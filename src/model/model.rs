@@ -16,6 +16,7 @@ use cairn_tiers::{Mover, TierStore, TierStoreParts};
 use cairn_types::{ClusterId, RegionNumber};
 
 use crate::account_names::AccountNames;
+use crate::accounts::Accounts;
 use crate::buckets::Buckets;
 use crate::cluster_key::ClusterKey;
 use crate::domains::Domains;
@@ -95,10 +96,11 @@ impl Model {
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog), &cluster_key);
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
         let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key), cluster);
-        let buckets = Arc::new(Buckets::new(metadata.clone()));
+        let buckets = Arc::new(Buckets::new(metadata.clone(), identities.accounts().clone()));
         let host = Arc::new(ModelHost::new(HostParts {
             context: context.clone(),
             metadata,
+            identities: identities.clone(),
             vault: Arc::clone(&vault),
             buckets: Arc::clone(&buckets),
             encrypt_all: settings.encrypt_all,
@@ -162,6 +164,11 @@ impl Model {
     #[inline]
     pub fn identities(&self) -> &Identities {
         &self.0.identities
+    }
+
+    #[inline]
+    pub fn accounts(&self) -> &Accounts {
+        self.0.identities.accounts()
     }
 
     /// Returns the job that deletes KMS keys when they are due.

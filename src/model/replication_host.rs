@@ -9,8 +9,8 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{AliasKind, Encryption, EncryptionMode};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_policy::{
-    AccessedResource, Acl, Action, Allowed, ConditionKey, Decision, Denied, Fact, ObjectState, Principal, Question,
-    RequestContext, Value, Values, decide, denies_trusted_source,
+    AccessedResource, Acl, Action, Allowed, ConditionKey, Connection, Decision, Denied, Fact, ObjectState, Principal,
+    Question, RequestContext, Value, Values, decide, denies_trusted_source,
 };
 use cairn_replication::homes::is_carried;
 use cairn_replication::limits::SITE_CATALOG_WAIT_MAX;
@@ -28,12 +28,15 @@ use cairn_types::{AccountId, CanonicalId, ClusterId, HasKind, UnixMillis};
 use crate::account_names::{AccountNames, KnownAccount};
 use crate::buckets::{Bucket, Buckets, Moment, QualifiedName};
 use crate::encryption::{KeyOwners, NewEncryption, Vault, choose};
+use crate::identity::Identities;
 use crate::kms::{KeyError, KeyId, KeyName};
+use crate::lasting::{Lapse, Work, review};
 use crate::settings::EncryptAll;
 
 pub(crate) struct HostParts {
     pub(crate) context: Context,
     pub(crate) metadata: MetadataClient,
+    pub(crate) identities: Identities,
     pub(crate) vault: Arc<Vault>,
     pub(crate) buckets: Arc<Buckets>,
     pub(crate) encrypt_all: EncryptAll,
@@ -122,6 +125,14 @@ impl SiteHost for ModelHost {
         Ok(self.find_account(find).await?.is_some())
     }
 
+    async fn is_paused(&self, account: &CanonicalId) -> Result<bool, SiteError> {
+        match review(&self.parts.identities, Work::Rule(account)).await {
+            Ok(_) => Ok(false),
+            Err(Lapse::Paused) => Ok(true),
+            Err(lapse) => Err(SiteError::unavailable(&lapse)),
+        }
+    }
+
     async fn is_carried(&self, account: &CanonicalId, region: ClusterId) -> Result<bool, SiteError> {
         Ok(is_carried(&self.parts.metadata, account, region, self.deadline()).await?)
     }
@@ -136,6 +147,7 @@ impl SiteHost for ModelHost {
                 ReplicationRight::Object => Action::ReplicateObject,
                 ReplicationRight::Delete => Action::ReplicateDelete,
                 ReplicationRight::Tags => Action::ReplicateTags,
+                ReplicationRight::LinkTarget => Action::GetObject,
             },
             resource: AccessedResource::Object {
                 bucket: &bucket.access,
@@ -147,7 +159,7 @@ impl SiteHost for ModelHost {
         Ok(match decide(&asked) {
             _ if bucket.fault.is_some() => PolicyAnswer::Deny,
             Decision::Deny(Denied::BucketPolicy { .. }) if denies_trusted_source(&asked) => PolicyAnswer::Deny,
-            // This `Deny` is meant for clients: for example, it tests their IP address. It does not stop a source that
+            // This `Deny` is meant for clients: for example, it tests one of their headers. It does not stop a source that
             // the bucket trusts.
             Decision::Deny(Denied::BucketPolicy { .. }) => PolicyAnswer::DenyUnlessTrusted,
             Decision::Allow(Allowed::BucketPolicy { .. }) => PolicyAnswer::Allow,
@@ -235,6 +247,10 @@ impl SiteHost for ModelHost {
 }
 
 impl RequestContext for ArrivalContext {
+    fn connection(&self) -> Connection {
+        Connection::Absent
+    }
+
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         match key.fact() {
             Fact::SecureTransport => Values::One(Value::Bool(true)),

@@ -2,12 +2,13 @@
 
 use anyhow::Result;
 use cairn_admin::account::{
-    AccountCreated, AccountInfo, AccountList, CreateAccount, DeleteAccount, ListAccounts, SetAccountState,
-    SetDefaultCompartment, ShowAccount,
+    AccountCreated, AccountInfo, AccountList, BlockSwitches, CreateAccount, DeleteAccount, ListAccounts,
+    SetAccountState, SetDefaultCompartment, SetPublicAccessBlock, ShowAccount,
 };
 use cairn_model::admin::{AccountName, AccountReference, Email, EnabledState, NamespaceName};
 use cairn_text::output::{OutputFormat, fields, table};
-use clap::{Arg, ArgMatches, Command};
+use cairn_types::s3::PublicAccessBlock;
+use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::arguments::{api_command, name_argument, required};
 use super::signed_client::SignedClient;
@@ -29,18 +30,27 @@ pub(super) fn command() -> Command {
         .long("namespace")
         .value_name("N")
         .help("gives the account bucket names of its own; other accounts write N:BUCKET");
+    let only = Arg::new("only")
+        .long("only")
+        .value_name("SWITCH")
+        .value_delimiter(',')
+        .action(ArgAction::Append)
+        .value_parser(["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"])
+        .help("turns these switches on and the others off; without this flag, all four are on");
     Command::new("account")
         .about("Manages accounts, which own buckets and objects")
         .subcommand_required(true)
         .subcommand(create.arg(namespace))
         .subcommand(api_command("list", "Lists accounts"))
         .subcommand(about("show", "Shows an account"))
-        .subcommand(about("disable", "Disables all keys of an account and of its users, within 5 seconds"))
-        .subcommand(about("enable", "Lets the keys of an account and of its users work again"))
+        .subcommand(about("disable", "Closes the buckets of an account and disables all its keys, within 5 seconds"))
+        .subcommand(about("enable", "Lets the buckets and keys of an account work again"))
         .subcommand(
             about("set-compartment", "Chooses the compartment of an account's new buckets")
                 .arg(compartment::path_argument()),
         )
+        .subcommand(about("block-public-access", "Sets a public access block for all buckets of an account").arg(only))
+        .subcommand(about("unblock-public-access", "Removes an account's public access block. Buckets keep their own"))
         .subcommand(about("delete", "Deletes an account. It must have no users and no buckets"))
 }
 
@@ -61,6 +71,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             let (account, compartment) = (account_reference(matches)?, required(matches, "path").to_owned());
             output.print(&client.call(&SetDefaultCompartment { account, compartment })?, info)
         }
+        "block-public-access" | "unblock-public-access" => {
+            let block = (verb == "block-public-access").then(|| switches(matches));
+            output.print(&client.call(&SetPublicAccessBlock { account: account_reference(matches)?, block })?, info)
+        }
         "delete" => {
             let account = account_reference(matches)?;
             let text = format!("account '{account}' is deleted\n");
@@ -72,6 +86,16 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 
 fn account_reference(matches: &ArgMatches) -> Result<AccountReference> {
     Ok(AccountReference::parse(required(matches, "name"))?)
+}
+
+fn switches(matches: &ArgMatches) -> BlockSwitches {
+    let is_on = |name: &str| matches.get_many::<String>("only").is_none_or(|mut only| only.any(|given| given == name));
+    BlockSwitches {
+        block_public_acls: is_on("BlockPublicAcls"),
+        ignore_public_acls: is_on("IgnorePublicAcls"),
+        block_public_policy: is_on("BlockPublicPolicy"),
+        restrict_public_buckets: is_on("RestrictPublicBuckets"),
+    }
 }
 
 fn set(client: &SignedClient, output: OutputFormat, matches: &ArgMatches, state: EnabledState) -> Result<()> {
@@ -102,6 +126,7 @@ fn created(account: &AccountCreated) -> String {
 }
 
 fn info(account: &AccountInfo) -> String {
+    let block = account.public_access_block.map(PublicAccessBlock::from).unwrap_or_default().names().join(", ");
     fields(&[
         ("name", &account.display_name),
         ("e-mail", &account.email),
@@ -110,6 +135,7 @@ fn info(account: &AccountInfo) -> String {
         ("account id", &account.account_id),
         ("canonical id", &account.canonical_id),
         ("state", account.state.word()),
+        ("public block", if block.is_empty() { "-" } else { &block }),
         ("administrator", if account.administrator { "yes" } else { "no" }),
         ("created", &account.created),
     ])

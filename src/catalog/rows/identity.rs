@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
+use cairn_types::s3::PublicAccessBlock;
 use cairn_types::{AccountId, CanonicalId, UnixMillis};
 
 use super::quota::Quota;
@@ -13,7 +14,7 @@ record_enum! {
     pub enum AccountState {
         /// The account's access keys can sign requests.
         1 => Active,
-        /// Requests signed with keys of the account or its users are refused.
+        /// Requests with the account's credentials, and requests to its buckets, are refused.
         2 => Disabled,
     }
 }
@@ -37,6 +38,36 @@ record! {
         135 => pub quota: Option<Box<Quota>>,
         /// The compartment of the account's new buckets; absent means `/`.
         136 => pub default_compartment: Option<String>,
+        /// Applies to all buckets of the account, in addition to their own blocks (format 3).
+        137 => pub public_access_block: Option<AccountBlock>,
+    }
+}
+
+record! {
+    /// The public access block of an account.
+    #[derive(Eq)]
+    pub struct AccountBlock {
+        1 => pub block_public_acls: bool,
+        2 => pub ignore_public_acls: bool,
+        3 => pub block_public_policy: bool,
+        4 => pub restrict_public_buckets: bool,
+    }
+}
+
+impl From<PublicAccessBlock> for AccountBlock {
+    fn from(block: PublicAccessBlock) -> Self {
+        let PublicAccessBlock { block_public_acls, ignore_public_acls, block_public_policy, restrict_public_buckets } =
+            block;
+        Self { block_public_acls, ignore_public_acls, block_public_policy, restrict_public_buckets, ..Self::default() }
+    }
+}
+
+impl From<&AccountBlock> for PublicAccessBlock {
+    fn from(block: &AccountBlock) -> Self {
+        let AccountBlock {
+            block_public_acls, ignore_public_acls, block_public_policy, restrict_public_buckets, ..
+        } = *block;
+        Self { block_public_acls, ignore_public_acls, block_public_policy, restrict_public_buckets }
     }
 }
 

@@ -53,9 +53,9 @@ pub use feed::{FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, FeedTotals
 pub use garbage::{BucketGarbage, GarbageId, GarbageRow, UploadGarbage};
 pub use head::{HeadRow, HeadSummary};
 pub use identity::{
-    AccessKeyRow, AccessKeyState, AccountAliasRow, AccountRow, AccountState, AdminMark, AliasKind, GROUP_KIND,
-    GROUP_NAME_KIND, HolderRow, IdentityDocumentRow, POLICY_KIND, REVISION_KIND, RoleSettings, ServiceAccount,
-    USER_KIND,
+    AccessKeyRow, AccessKeyState, AccountAliasRow, AccountBlock, AccountRow, AccountState, AdminMark, AliasKind,
+    GROUP_KIND, GROUP_NAME_KIND, HolderRow, IdentityDocumentRow, POLICY_KIND, REVISION_KIND, RoleSettings,
+    ServiceAccount, USER_KIND,
 };
 pub use import::{
     ENDED_MIGRATION_DOCUMENT, Evidence, Imported, MigrationId, SOURCE_DOCUMENT, SourceVersion, TombstoneRow,

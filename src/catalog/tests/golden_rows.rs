@@ -841,6 +841,9 @@ fn quotas(golden: &mut Golden, bucket: BucketId) {
     golden.row("bucket in a compartment", bucket_key(bucket), BucketRow { settings, ..row });
     let account = AccountRow { default_compartment: Some("/a/b".into()), ..AccountRow::default() };
     golden.row("account with a default compartment", account_key(&canonical("a")), account);
+    let block = AccountBlock { ignore_public_acls: true, restrict_public_buckets: true, ..AccountBlock::default() };
+    let account = AccountRow { public_access_block: Some(block), ..AccountRow::default() };
+    golden.row("account with a public access block", account_key(&canonical("a")), account);
 }
 
 fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: UploadId) {

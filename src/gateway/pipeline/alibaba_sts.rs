@@ -19,7 +19,7 @@ pub(super) async fn serve_alibaba_sts(incoming: &IncomingRequest<'_>, form: &[u8
     let RpcClaim { claim, action } = RpcClaim::parse(&head, form, gateway.context().clock.wall())?;
     let Authenticated { caller, signature, .. } = verify_claim(gateway, claim).await?;
     incoming.report_caller(&caller);
-    incoming.arrival.admit()?;
+    incoming.arrival.admit().await?;
     let exchange = incoming.exchange(caller, signature);
     let call = QueryCall {
         parameters: &parameters,

@@ -39,10 +39,11 @@ pub(super) fn dispatch(
         // HTTP/1.1 demands exactly one `Host` header. A request that breaks this rule is refused before all other
         // checks.
         let _host = request_host(&arrival.head())?;
-        let request = match parsed {
+        let mut request = match parsed {
             Ok(request) => request,
             Err(error) => return refuse_unparsed(arrival, error, body).await,
         };
+        arrival.gateway.settings().acl_sharing.filter_operation(&mut request.operation);
         let incoming = IncomingRequest {
             arrival,
             operation: request.operation.name(),
@@ -78,7 +79,7 @@ async fn refuse_unparsed(arrival: Arrival<'_>, error: S3Error, body: &mut Reques
     }
     let Authenticated { caller, .. } = arrival.authenticate(body).await?;
     arrival.caller_slot.get_or_init(|| KnownCaller { caller, namespace: None });
-    arrival.admit()?;
+    arrival.admit().await?;
     Err(error)
 }
 
@@ -166,7 +167,7 @@ impl Run for Sts {
         let Authenticated { caller, signature, .. } =
             authenticate(gateway, &head, Service::Query { names: STS, body_sha256 }).await?;
         incoming.report_caller(&caller);
-        incoming.arrival.admit()?;
+        incoming.arrival.admit().await?;
         let is_form_signed = signature.is_some_and(|facts| {
             facts.scheme == AuthScheme::HeaderV4 && facts.payload == PayloadMode::Signed(body_sha256)
         });

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_model::encryption::refuse_insecure;
-use cairn_model::limits::CATALOG_WAIT_MAX;
+use cairn_model::limits::{CATALOG_WAIT_MAX, IDENTITY_REFRESH};
 use cairn_s3::address::Namespace;
 use cairn_s3::auth::{Service, SignatureFacts};
 use cairn_s3::dialect::Dialect;
@@ -92,7 +92,7 @@ impl IncomingRequest<'_> {
     ) -> Result<AuthorisedRequest<'b, A>, S3Error> {
         let Authenticated { caller, signature, proof } = self.arrival.authenticate(body).await?;
         self.report_caller(&caller);
-        self.arrival.admit()?;
+        self.arrival.admit().await?;
         if matches!(self.body_kind, BodyKind::Payload) && !body.is_finished() {
             self.arrival.pace_upload(body).await?;
         }
@@ -103,9 +103,14 @@ impl IncomingRequest<'_> {
         let mut body = Body::new(body, &self.arrival.parts.headers, proof);
         let granted = match source {
             ConditionSource::InHead => {
+                // A client can hold its document back for minutes, and lose its rights meanwhile.
+                let again = matches!(self.body_kind, BodyKind::Document { .. }).then(|| access.clone());
                 let granted = access.authorise(&exchange, self.expected_owner).await?;
                 body.prepare(&exchange, self.body_kind).await?;
-                granted
+                match again {
+                    Some(access) => Box::pin(self.confirm(access, &mut exchange)).await?.unwrap_or(granted),
+                    None => granted,
+                }
             }
             ConditionSource::InDocument(read_values) => {
                 // Strangers must not fill the gateway's memory with documents. So an anonymous caller needs an `Allow`
@@ -114,6 +119,7 @@ impl IncomingRequest<'_> {
                     Box::pin(access.clone().authorise(&exchange, self.expected_owner)).await?;
                 }
                 body.prepare(&exchange, self.body_kind).await?;
+                Box::pin(exchange.renew_caller(None)).await?;
                 Arc::make_mut(&mut exchange.facts).overrides = read_values(body.document());
                 access.authorise(&exchange, self.expected_owner).await?
             }
@@ -125,6 +131,17 @@ impl IncomingRequest<'_> {
             body.count_in(counter);
         }
         Ok(AuthorisedRequest { exchange, granted, body })
+    }
+
+    /// Decides `access` again if the caller's policies may have changed, or if the request has waited for its client.
+    async fn confirm<A: Access>(&self, access: A, exchange: &mut Exchange) -> Result<Option<A::Granted>, S3Error> {
+        let has_waited = exchange.gateway.context().clock.wall().since(exchange.facts.now) >= IDENTITY_REFRESH;
+        if !exchange.renew_caller(None).await? && !has_waited {
+            return Ok(None);
+        }
+        exchange.began = exchange.gateway.buckets().moment();
+        exchange.renew_deadline();
+        access.authorise(exchange, self.expected_owner).await.map(Some)
     }
 
     /// Refuses the request if its connection is not private enough for a customer's encryption key (SSE-C).
@@ -157,7 +174,7 @@ impl IncomingRequest<'_> {
         Exchange {
             gateway: gateway.clone(),
             namespace: self.namespace_for(&caller),
-            is_granted: matches!(caller, Caller::Anonymous).then(|| self.arrival.metering.watch_grants()),
+            anonymous_grant: matches!(caller, Caller::Anonymous).then(|| self.arrival.metering.watch_grants()),
             caller,
             request_id,
             operation: self.operation,

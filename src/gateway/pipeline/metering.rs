@@ -1,15 +1,17 @@
 //! Applies the rate limit of a request's account, and counts the request in the usage of an account and a bucket.
 //!
 //! # Invariants
-//! Strangers cannot use up a limit: only a verified signature counts against it. A signed request is usage of its
-//! signer's account. An anonymous request is usage of the bucket's owner, but only if the bucket has granted access.
+//! A request with a verified signature counts for its signer's account. An anonymous request counts for the bucket's
+//! owner, but only if the bucket has granted access, and against an allowance of its own. So strangers cannot use up
+//! the limit of an account's signed requests.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use cairn_catalog::rows::{UsageCount, UsageSubject};
 use cairn_http_server::http1::{Pacer, RequestBody};
-use cairn_model::buckets::QualifiedName;
+use cairn_model::buckets::{Moment, QualifiedName};
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_model::rates::Throttle;
 use cairn_model::usage::{Tally, bucket_label};
 use cairn_runtime::Clock;
@@ -22,6 +24,7 @@ use http::header::CONTENT_LENGTH;
 use super::incoming::Arrival;
 use super::report::KnownCaller;
 use super::traffic_limit::TrafficLimit;
+use crate::request::{AnonymousGrant, catalog_failed};
 
 /// The state of one request's limit and usage.
 pub(super) struct Metering {
@@ -33,8 +36,8 @@ pub(super) struct Metering {
     verdict: OnceLock<Result<Arc<Throttle>, S3Error>>,
     /// Whether an upload was refused after it had waited for its turn.
     has_missed_turn: AtomicBool,
-    /// Set for an anonymous request: whether the bucket has granted a right.
-    is_granted: OnceLock<Arc<AtomicBool>>,
+    /// Set for an anonymous request.
+    anonymous_grant: OnceLock<Arc<AnonymousGrant>>,
     tally: OnceLock<Option<Arc<Tally>>>,
 }
 
@@ -66,7 +69,7 @@ impl Metering {
             traffic_limit: None,
             verdict: OnceLock::new(),
             has_missed_turn: AtomicBool::new(false),
-            is_granted: OnceLock::new(),
+            anonymous_grant: OnceLock::new(),
             tally: OnceLock::new(),
         }
     }
@@ -101,18 +104,16 @@ impl Metering {
         self.verdict.get()?.as_ref().ok().filter(|throttle| throttle.limits_bytes()).cloned()
     }
 
-    /// Returns the flag for the access check of an anonymous request.
-    pub(super) fn watch_grants(&self) -> Arc<AtomicBool> {
-        Arc::clone(self.is_granted.get_or_init(Arc::default))
+    /// Returns the record for the access check of an anonymous request.
+    pub(super) fn watch_grants(&self) -> Arc<AnonymousGrant> {
+        Arc::clone(self.anonymous_grant.get_or_init(Arc::default))
     }
 
     /// Judges an anonymous request by its access check, because the status misleads: a 304 is an error here, and
     /// DeleteObjects succeeds even if every key is denied.
     pub(super) fn outcome(&self, error: Option<&S3Error>) -> Outcome {
-        let is_accepted = match self.is_granted.get() {
-            Some(is_granted) => {
-                is_granted.load(Ordering::Relaxed) && error.is_none_or(|error| error.code != S3ErrorCode::AccessDenied)
-            }
+        let is_accepted = match self.anonymous_grant.get() {
+            Some(grant) => grant.is_granted() && error.is_none_or(|error| error.code != S3ErrorCode::AccessDenied),
             None => error.is_none(),
         };
         if is_accepted { Outcome::Accepted } else { Outcome::Refused }
@@ -128,17 +129,37 @@ impl Metering {
 }
 
 impl<'a> Arrival<'a> {
-    /// Counts the request against the limit of the reported caller's account.
+    /// Applies the limit of the reported caller's account. For an anonymous caller, applies that of the bucket's owner.
     ///
     /// # Errors
     /// `SlowDown`
-    pub(super) fn admit(&self) -> Result<(), S3Error> {
-        let account = self.caller_slot.get().and_then(|known| known.caller.account_id());
-        let Some(throttle) = account.and_then(|account| self.gateway.model().limiter().throttle(account)) else {
-            return Ok(());
-        };
-        let verdict = self.metering.verdict.get_or_init(|| throttle.admit().map(|()| throttle));
-        verdict.as_ref().map(drop).map_err(S3Error::clone)
+    pub(super) async fn admit(&self) -> Result<(), S3Error> {
+        let limiter = self.gateway.model().limiter();
+        match self.caller_slot.get().and_then(|known| known.caller.account_id()) {
+            Some(account) => {
+                if let Some(throttle) = limiter.throttle(account) {
+                    self.metering.verdict.get_or_init(|| throttle.admit().map(|()| throttle));
+                }
+            }
+            None if limiter.has_limits() => Box::pin(self.judge_anonymous()).await?,
+            None => {}
+        }
+        self.metering.verdict.get().map_or(Ok(()), |verdict| verdict.as_ref().map(drop).map_err(S3Error::clone))
+    }
+
+    /// Notes the verdict on an anonymous request, if the owner of its bucket has a limit.
+    async fn judge_anonymous(&self) -> Result<(), S3Error> {
+        let namespace = self.caller_slot.get().and_then(|known| known.namespace.clone());
+        let Some((namespace, name)) = namespace.zip(self.metering.bucket.clone()) else { return Ok(()) };
+        let name = QualifiedName { namespace, name };
+        let deadline = self.gateway.context().clock.now() + CATALOG_WAIT_MAX;
+        let found = self.gateway.buckets().find(&name, Moment::ANY_CACHED, deadline).await;
+        let owner = found.map_err(|error| catalog_failed(&error))?.and_then(|bucket| bucket.account().number());
+        if let Some(throttle) = owner.and_then(|owner| self.gateway.model().limiter().unsigned_throttle(owner)) {
+            self.metering.watch_grants().throttle.get_or_init(|| Arc::clone(&throttle));
+            self.metering.verdict.get_or_init(|| throttle.admit_uncharged().map(|()| throttle));
+        }
+        Ok(())
     }
 
     /// Waits for the turn of an admitted upload and slows its body down, if the account or the request has a limit.

@@ -100,7 +100,7 @@ impl SiteHost {
         // Refuses the remains of a signed URL.
         incoming.arrival.authenticate(body).await?;
         incoming.report_caller(&Caller::Anonymous);
-        incoming.arrival.admit()?;
+        incoming.arrival.admit().await?;
         let visitor = IncomingRequest { condition_keys: NO_KEYS, namespace: incoming.namespace.clone(), ..*incoming };
         let exchange = visitor.exchange(Caller::Anonymous, None);
         Ok(self.with_disposition(Box::pin(serve_page(&exchange, page)).await?))

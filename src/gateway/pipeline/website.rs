@@ -73,7 +73,11 @@ pub(crate) async fn answer_visitor(
     arrival.count(metering.outcome(served.as_ref().err()));
 
     let mut answer = served.unwrap_or_else(|error| {
-        responder.log_refusal(&parts, operation, Some(&Caller::Anonymous), &error);
+        if metering.is_throttled() {
+            gateway.metrics().refused(error.code);
+        } else {
+            responder.log_refusal(&parts, operation, Some(&Caller::Anonymous), &error);
+        }
         responder.refuse(&parts, &error, ErrorFormat::Html)
     });
     add_requested_vary(&parts, &mut answer);
@@ -99,7 +103,7 @@ async fn dispatch(arrival: Arrival<'_>, head: &RequestHead<'_>) -> Result<Answer
         is_paying: false,
     };
     incoming.report_caller(&Caller::Anonymous);
-    arrival.admit()?;
+    arrival.admit().await?;
     let exchange = incoming.exchange(Caller::Anonymous, None);
     match WebsiteRequest::parse(head)? {
         WebsiteRequest::Page(page) => serve_page(&exchange, &page).await,

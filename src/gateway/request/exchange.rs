@@ -1,12 +1,14 @@
 //! The context of one request after authentication, such as its caller, namespace and deadline.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use cairn_catalog::rows::Requester;
 use cairn_model::buckets::{Bucket, Moment};
 use cairn_model::identity::{Identity, Permissions};
+use cairn_model::lasting::{Work, review};
 use cairn_model::limits::CATALOG_WAIT_MAX;
+use cairn_model::rates::Throttle;
 use cairn_policy::Principal;
 use cairn_runtime::Instant;
 use cairn_s3::address::{Namespace, request_url};
@@ -61,6 +63,20 @@ impl Caller {
     }
 }
 
+/// Records whether a bucket has granted a right to an anonymous request.
+#[derive(Default)]
+pub(crate) struct AnonymousGrant {
+    is_granted: AtomicBool,
+    /// The limit of the bucket's account. The first grant is charged to it.
+    pub(crate) throttle: OnceLock<Arc<Throttle>>,
+}
+
+impl AnonymousGrant {
+    pub(crate) fn is_granted(&self) -> bool {
+        self.is_granted.load(Ordering::Relaxed)
+    }
+}
+
 /// Everything about a request except its parameters and body, once its caller is known.
 #[derive(Clone)]
 pub(crate) struct Exchange {
@@ -79,8 +95,8 @@ pub(crate) struct Exchange {
     pub(crate) began: Moment,
     /// The deadline for answers of the catalog.
     pub(crate) deadline: Instant,
-    /// Whether a bucket has granted a right to an anonymous caller. `None` for a signed request.
-    pub(crate) is_granted: Option<Arc<AtomicBool>>,
+    /// `None` for a signed request.
+    pub(crate) anonymous_grant: Option<Arc<AnonymousGrant>>,
 }
 
 impl Exchange {
@@ -92,16 +108,51 @@ impl Exchange {
         self.caller.principal().account().ok_or_else(|| S3ErrorCode::AccessDenied.into())
     }
 
-    /// Notes that a bucket has granted a right. An anonymous request then counts as usage of the bucket's owner.
+    /// Returns the canonical id of the account that a request names by its number.
+    ///
+    /// # Errors
+    /// `AccessDenied` unless this is the caller's account.
+    pub(crate) fn require_own_account(&self, named: AccountId) -> Result<&CanonicalId, S3Error> {
+        let (id, number) = self.require_account()?;
+        if number != named {
+            let message = format!("The request names the account {named}, but your account is {number}.");
+            return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
+        }
+        Ok(id)
+    }
+
+    /// Notes that a bucket has granted a right. An anonymous request then counts in the usage and the limit of the
+    /// bucket's owner.
     pub(crate) fn note_granted(&self) {
-        if let Some(is_granted) = &self.is_granted {
-            is_granted.store(true, Ordering::Relaxed);
+        if let Some(grant) = &self.anonymous_grant
+            && !grant.is_granted.swap(true, Ordering::Relaxed)
+            && let Some(throttle) = grant.throttle.get()
+        {
+            throttle.charge();
         }
     }
 
     /// Sets `deadline` to `CATALOG_WAIT_MAX` from now.
     pub(crate) fn renew_deadline(&mut self) {
         self.deadline = self.gateway.context().clock.now() + CATALOG_WAIT_MAX;
+    }
+
+    /// Replaces the caller by its present state, for a request that has taken a while. Expiry counts at the time
+    /// `facts.now`. Returns whether the caller's policies may have changed, so that the rights must be decided again.
+    ///
+    /// # Errors
+    /// The error that a new request would get, if the caller is gone or the account `owner` is disabled.
+    pub(crate) async fn renew_caller(&mut self, owner: Option<&CanonicalId>) -> Result<bool, S3Error> {
+        let work = Work::Request { caller: self.caller.identity(), owner, valid_at: self.facts.now };
+        let present = review(self.gateway.identities(), work).await?;
+        match (&self.caller, present) {
+            (Caller::Authenticated(before), Some(present)) if !Arc::ptr_eq(before, &present) => {
+                self.caller = Caller::Authenticated(present);
+                self.renew_deadline();
+                Ok(true)
+            }
+            _ => Ok(false),
+        }
     }
 
     /// Returns whether the request uses a presigned URL or a signed form. Its sender might then be somebody other than

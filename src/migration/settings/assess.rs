@@ -207,7 +207,7 @@ fn with_change(bucket: &Bucket, kind: Kind, change: &Configured) -> Bucket {
     }
     if kind == Kind::BLOCK {
         let block = change.document.as_ref().and_then(|document| parse_public_access_block(document).ok());
-        bucket.access.public_access_block = block.unwrap_or_default();
+        bucket.access.public_access_block = block.unwrap_or_default().union(bucket.account().public_access_block());
     }
     bucket
 }

@@ -129,7 +129,8 @@ pub async fn preview(
     migration: &Migration,
     source: &SourceSettings,
 ) -> Result<Settings, ProofError> {
-    Ok(Assessment::of(model, bucket, migration, source).await?.settings)
+    let bucket = model.accounts().apply_to(bucket.clone().into()).await?;
+    Ok(Assessment::of(model, &bucket, migration, source).await?.settings)
 }
 
 /// Compares the present settings of both sides. Changes nothing.

@@ -20,11 +20,13 @@ use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::referer::RefererRules;
 use cairn_s3::website::{OssWebsite, Website};
 use cairn_types::record::Record;
+use cairn_types::s3::PublicAccessBlock;
 use cairn_types::{BucketId, ConfigVersion, UnixMillis, VersionId};
 
 use super::access::{Compiled, Unreadable};
 use super::logging::Logging;
 use super::upstream::Upstream;
+use crate::AccountStanding;
 
 /// Name of the bucket document that says that a client has watched the bucket's events.
 pub const WATCHED_DOCUMENT: &str = "watched";
@@ -35,6 +37,10 @@ pub struct Bucket {
     pub id: BucketId,
     /// The owner and the compiled access configuration.
     pub access: BucketAccess,
+    /// The standing of the owner. `Bucket::of` leaves it empty, and `Accounts::apply_to` fills it in.
+    account: AccountStanding,
+    /// The public access block without that of the account.
+    own_block: PublicAccessBlock,
     pub payer: Payer,
     /// The part of the configuration that cannot be read. If there is one, all access is refused.
     pub fault: Option<Unreadable>,
@@ -88,6 +94,8 @@ impl Bucket {
         let Compiled { access, payer, fault } = Compiled::of(&row, &documents);
         Self {
             id: bucket,
+            account: AccountStanding::default(),
+            own_block: access.public_access_block,
             access,
             payer,
             fault,
@@ -110,6 +118,18 @@ impl Bucket {
             routes: OnceLock::new(),
             lifecycle: OnceLock::new(),
         }
+    }
+
+    /// Returns the bucket with the settings of its owner's account.
+    pub(crate) fn under(mut self, account: &AccountStanding) -> Self {
+        self.access.owner_number = account.number();
+        self.access.public_access_block = self.own_block.union(account.public_access_block());
+        Self { account: account.clone(), ..self }
+    }
+
+    #[inline]
+    pub fn account(&self) -> &AccountStanding {
+        &self.account
     }
 
     /// Returns the attributes of the bucket that are needed to call shards and `cairn-objects`.

@@ -14,6 +14,7 @@ use cairn_types::planted::Bug;
 use parking_lot::RwLock;
 
 use super::Bucket;
+use crate::Accounts;
 use crate::limits::BUCKETS_KEPT_MAX;
 
 /// A bucket's name and the namespace in which it is unique.
@@ -53,6 +54,7 @@ impl Moment {
 /// Finds buckets in memory or in the root shard.
 pub struct Buckets {
     metadata: MetadataClient,
+    accounts: Accounts,
     kept: RwLock<BTreeMap<QualifiedName, Kept>>,
     /// Number of lookups begun so far.
     lookups: AtomicU64,
@@ -65,8 +67,8 @@ struct Kept {
 }
 
 impl Buckets {
-    pub(crate) fn new(metadata: MetadataClient) -> Self {
-        Self { metadata, kept: RwLock::default(), lookups: AtomicU64::new(0) }
+    pub(crate) fn new(metadata: MetadataClient, accounts: Accounts) -> Self {
+        Self { metadata, accounts, kept: RwLock::default(), lookups: AtomicU64::new(0) }
     }
 
     #[inline]
@@ -75,8 +77,24 @@ impl Buckets {
     }
 
     /// Returns the bucket as it was at the moment `since` or later; `None` if it does not exist. Uses the cached entry
-    /// if that is recent enough, and otherwise asks the root shard.
+    /// if that is recent enough, and otherwise asks the root shard. The standing of its account is at most 5 s old.
     pub async fn find(
+        &self,
+        name: &QualifiedName,
+        since: Moment,
+        deadline: Instant,
+    ) -> Result<Option<Arc<Bucket>>, MetadataError> {
+        let Some(known) = self.find_configuration(name, since, deadline).await? else { return Ok(None) };
+        let bucket = self.accounts.apply_to(Arc::clone(&known)).await?;
+        if !Arc::ptr_eq(&bucket, &known)
+            && let Some(entry) = self.kept.write().get_mut(name).filter(|entry| Arc::ptr_eq(&entry.bucket, &known))
+        {
+            entry.bucket = Arc::clone(&bucket);
+        }
+        Ok(Some(bucket))
+    }
+
+    async fn find_configuration(
         &self,
         name: &QualifiedName,
         since: Moment,

@@ -19,6 +19,7 @@ use self::sessions::KeptSession;
 use super::Identity;
 use super::lookup::{Finder, LookupError, Subject};
 use super::token::TokenKey;
+use crate::accounts::Accounts;
 use crate::cluster_key::ClusterKey;
 use crate::ldap::Directory;
 use crate::limits::{
@@ -39,6 +40,7 @@ pub struct Identities(Arc<Shared>);
 struct Shared {
     context: Context,
     finder: Finder,
+    accounts: Accounts,
     token_key: TokenKey,
     kept: RwLock<FixedMap<Subject, Arc<Kept>>>,
     /// Access key ids that the catalog did not find, each with the time of the lookup. Clients choose these ids, so the
@@ -64,6 +66,7 @@ impl Identities {
     pub(crate) fn new(context: Context, metadata: MetadataClient, key: Arc<ClusterKey>, cluster: ClusterId) -> Self {
         let directory = Directory::new(context.clone(), metadata.clone(), &key);
         Self(Arc::new(Shared {
+            accounts: Accounts::new(context.clone(), metadata.clone()),
             context,
             token_key: TokenKey::new(&key, cluster),
             finder: Finder { metadata, key, directory },
@@ -73,6 +76,11 @@ impl Identities {
             changes: AtomicU64::new(0),
             turns: RwLock::default(),
         }))
+    }
+
+    #[inline]
+    pub(crate) fn accounts(&self) -> &Accounts {
+        &self.0.accounts
     }
 
     pub fn directory(&self) -> &Directory {
@@ -115,8 +123,10 @@ impl Identities {
         }
     }
 
-    /// Makes the next request of each caller of `account` ask the catalog. Call it after changing the account.
+    /// Makes the next request of each caller of `account`, and to each of its buckets, ask the catalog. Call it after
+    /// changing the account.
     pub fn note_change(&self, account: &CanonicalId) {
+        self.0.accounts.note_change(account);
         self.0.changes.fetch_add(1, Ordering::SeqCst);
         for known in self.0.kept.read().values() {
             if known.identity.principal().account().is_some_and(|(own, _)| own == account) {

@@ -51,14 +51,20 @@ impl Flow {
         self.balance = (self.balance + self.units_in(passed)).min(self.units_in(RATE_BURST));
     }
 
+    /// Returns whether a new taker could go on without waiting. A refusal counts as demand.
+    pub(super) fn has_room(&mut self) -> bool {
+        let has_room = self.wait_of(Ticket(self.taken)).is_none();
+        self.asked += u64::from(!has_room);
+        has_room
+    }
+
     /// Takes one unit, unless the taker would have to wait.
     pub(super) fn try_take(&mut self) -> bool {
-        if self.wait_of(Ticket(self.taken)).is_some() {
-            self.asked += 1;
-            return false;
+        let has_room = self.has_room();
+        if has_room {
+            self.take(1);
         }
-        self.take(1);
-        true
+        has_room
     }
 
     pub(super) fn take(&mut self, units: u64) -> Ticket {

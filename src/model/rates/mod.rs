@@ -3,6 +3,9 @@
 //! # Invariants
 //! A request uses only this gateway's memory. Limits and shares arrive in the background. While the root shard is
 //! silent, the last known limits stay in force, and each gateway uses an even share.
+//!
+//! Unsigned requests to an account's buckets have a second allowance of the same size. So strangers cannot use up the
+//! allowance of the account's own requests.
 
 mod flow;
 mod throttle;
@@ -31,8 +34,21 @@ pub struct Limiter {
     format: MeteringFormat,
     /// The version of the limits. Locked while they are read, so that older limits never replace newer ones.
     version: tokio::sync::Mutex<LogIndex>,
-    throttles: RwLock<BTreeMap<AccountId, Arc<Throttle>>>,
+    throttles: RwLock<BTreeMap<AccountId, Throttles>>,
     gateways: AtomicU32,
+}
+
+/// The two allowances of one account.
+struct Throttles {
+    signed: Arc<Throttle>,
+    unsigned: Arc<Throttle>,
+}
+
+impl Throttles {
+    fn set_limit(&self, limit: &RateLimit) {
+        self.signed.set_limit(limit);
+        self.unsigned.set_limit(limit);
+    }
 }
 
 impl Limiter {
@@ -48,7 +64,16 @@ impl Limiter {
 
     /// Returns the throttle of an account that has a limit.
     pub fn throttle(&self, account: AccountId) -> Option<Arc<Throttle>> {
-        self.throttles.read().get(&account).cloned()
+        self.throttles.read().get(&account).map(|throttles| Arc::clone(&throttles.signed))
+    }
+
+    /// Returns the throttle for unsigned requests to the buckets of an account that has a limit.
+    pub fn unsigned_throttle(&self, owner: AccountId) -> Option<Arc<Throttle>> {
+        self.throttles.read().get(&owner).map(|throttles| Arc::clone(&throttles.unsigned))
+    }
+
+    pub fn has_limits(&self) -> bool {
+        !self.throttles.read().is_empty()
     }
 
     /// Keeps the limits and the shares up to date, until the future is dropped.
@@ -61,16 +86,16 @@ impl Limiter {
                 next_read = clock.now() + RATE_LIMITS_INTERVAL - DEMAND_INTERVAL / 2;
                 self.refresh().await;
             }
-            if self.throttles.read().is_empty() {
+            if !self.has_limits() {
                 clock.sleep_about(RATE_LIMITS_INTERVAL).await;
                 continue;
             }
             if let Some(shares) = self.report_demand().await {
                 answered = clock.now();
                 self.gateways.store(shares.gateways.max(1), Ordering::Relaxed);
-                self.set_shares(&shares.accounts);
+                self.set_shares(&shares);
             } else if clock.now() >= answered + DEMAND_LIFETIME {
-                self.set_shares(&BTreeMap::new());
+                self.set_shares(&RateShares::default());
             }
             clock.sleep_about(DEMAND_INTERVAL).await;
         }
@@ -103,18 +128,19 @@ impl Limiter {
         let mut former = std::mem::take(&mut *throttles);
         for (account, limit) in limits {
             let new = || Arc::new(Throttle::new(self.clock().clone(), self.even_share()));
-            let throttle = former.remove(account).unwrap_or_else(new);
-            throttle.set_limit(limit);
-            throttles.insert(*account, throttle);
+            let both = former.remove(account).unwrap_or_else(|| Throttles { signed: new(), unsigned: new() });
+            both.set_limit(limit);
+            throttles.insert(*account, both);
         }
         // Running bodies still hold the throttles of removed limits.
-        former.values().for_each(|throttle| throttle.set_limit(&RateLimit::default()));
+        former.values().for_each(|both| both.set_limit(&RateLimit::default()));
     }
 
     async fn report_demand(&self) -> Option<RateShares> {
         let mut demand = RateDemand::default();
-        for (account, throttle) in self.throttles.read().iter() {
-            demand.accounts.extend(throttle.take_demand().map(|wanted| (*account, wanted)));
+        for (account, Throttles { signed, unsigned }) in self.throttles.read().iter() {
+            demand.accounts.extend(signed.take_demand().map(|wanted| (*account, wanted)));
+            demand.unsigned.extend(unsigned.take_demand().map(|wanted| (*account, wanted)));
         }
         let answer = self.session.renew_with(demand, self.clock().now() + METERING_CALL_MAX).await;
         answer
@@ -122,9 +148,10 @@ impl Limiter {
             .ok()?
     }
 
-    fn set_shares(&self, shares: &BTreeMap<AccountId, Fractions>) {
-        for (account, throttle) in self.throttles.read().iter() {
-            throttle.set_share(shares.get(account).copied().unwrap_or_else(|| self.even_share()));
+    fn set_shares(&self, shares: &RateShares) {
+        for (account, Throttles { signed, unsigned }) in self.throttles.read().iter() {
+            signed.set_share(shares.accounts.get(account).copied().unwrap_or_else(|| self.even_share()));
+            unsigned.set_share(shares.unsigned.get(account).copied().unwrap_or_else(|| self.even_share()));
         }
     }
 

@@ -61,11 +61,25 @@ impl Throttle {
     /// # Errors
     /// `SlowDown` if the account is over its limit.
     pub fn admit(&self) -> Result<(), S3Error> {
+        self.admit_if(Flow::try_take)
+    }
+
+    /// Like [`Throttle::admit`], but leaves the counting to [`Throttle::charge`].
+    pub fn admit_uncharged(&self) -> Result<(), S3Error> {
+        self.admit_if(Flow::has_room)
+    }
+
+    /// Counts an admitted request. If many were admitted at once, later requests pay off the debt.
+    pub fn charge(&self) {
+        self.state().requests.take(1);
+    }
+
+    fn admit_if(&self, passes: fn(&mut Flow) -> bool) -> Result<(), S3Error> {
         let mut state = self.state();
         state.used = Some(state.earned_until);
         let message = if state.waiting_bodies >= SLOWED_BODIES_MAX {
             TOO_MANY_TRANSFERS
-        } else if state.requests.try_take() {
+        } else if passes(&mut state.requests) {
             return Ok(());
         } else {
             "The account is over its limit of requests per second. Please reduce your request rate."

@@ -204,6 +204,9 @@ impl Mirror<'_> {
         for items in kinds {
             result = result.and(run_each(items.iter().map(|item| self.change_named(item)).collect()).await);
         }
+        if !items.is_empty() {
+            self.peer.model.identities().note_change(self.id);
+        }
         result.and(self.enforce_quota().await)
     }
 

@@ -31,11 +31,13 @@ mod complete_multipart_upload;
 mod copy_object;
 mod create_bucket;
 mod create_multipart_upload;
+mod delete_account_public_access_block;
 mod delete_bucket;
 mod delete_bucket_configuration;
 mod delete_object;
 mod delete_object_tagging;
 mod delete_objects;
+mod get_account_public_access_block;
 mod get_bucket_acl;
 mod get_bucket_configuration;
 mod get_bucket_info;
@@ -64,6 +66,7 @@ mod post_bucket_replication;
 mod post_object;
 mod preflight;
 mod process_object;
+mod put_account_public_access_block;
 mod put_bucket_acl;
 mod put_bucket_configuration;
 mod put_object;
@@ -166,6 +169,9 @@ macro_rules! with_operations {
             put_bucket_configuration::{PutBucketConfiguration, PutBucketConfigurationOutput},
             delete_bucket_configuration::{DeleteBucketConfiguration},
             // Other APIs on the S3 port
+            get_account_public_access_block::{GetAccountPublicAccessBlock},
+            put_account_public_access_block::{PutAccountPublicAccessBlock},
+            delete_account_public_access_block::{DeleteAccountPublicAccessBlock},
             list_tags_for_resource::{ListTagsForResource, ListTagsForResourceOutput},
             tag_resource::{TagResource},
             untag_resource::{UntagResource},

@@ -38,8 +38,8 @@ impl ObjectOwnership {
     }
 }
 
-/// The public access block of a bucket: four switches, all off by default. They take precedence over the policy and
-/// the ACLs.
+/// The public access block of a bucket or account: four switches, all off by default. They take precedence over the
+/// policy and the ACLs.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct PublicAccessBlock {
     /// Refuse requests that set a public ACL.
@@ -50,4 +50,28 @@ pub struct PublicAccessBlock {
     pub block_public_policy: bool,
     /// If the bucket's policy is public, the policy gives no access to callers outside the bucket's account.
     pub restrict_public_buckets: bool,
+}
+
+impl PublicAccessBlock {
+    /// Returns the block with every switch that is on in either block.
+    #[must_use]
+    pub fn union(self, other: Self) -> Self {
+        Self {
+            block_public_acls: self.block_public_acls || other.block_public_acls,
+            ignore_public_acls: self.ignore_public_acls || other.ignore_public_acls,
+            block_public_policy: self.block_public_policy || other.block_public_policy,
+            restrict_public_buckets: self.restrict_public_buckets || other.restrict_public_buckets,
+        }
+    }
+
+    /// Returns S3's names of the switches that are on.
+    pub fn names(self) -> Vec<&'static str> {
+        let switches = [
+            ("BlockPublicAcls", self.block_public_acls),
+            ("IgnorePublicAcls", self.ignore_public_acls),
+            ("BlockPublicPolicy", self.block_public_policy),
+            ("RestrictPublicBuckets", self.restrict_public_buckets),
+        ];
+        switches.into_iter().filter_map(|(name, is_on)| is_on.then_some(name)).collect()
+    }
 }

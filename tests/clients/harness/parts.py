@@ -93,9 +93,11 @@ NEED_PROMETHEUS = {
     "test_monitoring.py::test_every_query_finds_data_and_a_lost_majority_raises_alerts",
 }
 ABOUT_REGIONS = {
+    "test_account_guards.py::test_the_guards_follow_a_carried_account",
     "test_compartments.py::test_compartments_follow_a_carried_account",
     "test_failover.py",
     "test_identity_regions.py",
+    "test_lasting.py::test_a_disabled_account_sends_nothing_to_another_region_and_holds_up_no_handover",
     "test_lifecycle_replication.py",
     "test_inventory.py::test_reports_are_replicated_and_written_only_in_the_writing_region",
     "test_quotas.py::test_quotas_follow_a_carried_account",

@@ -13,13 +13,16 @@
 const SILENCE_SECONDS = 40;
 
 export class ApiError extends Error {
-  /** @param {{status: number, code: string, message: string, requestId?: string | null}} facts */
-  constructor({ status, code, message, requestId }) {
+  /**
+   * @param {{status: number, code: string, message: string, requestId?: string | null, answer?: XMLHttpRequest}} facts
+   */
+  constructor({ status, code, message, requestId, answer }) {
     super(message);
     /** 0 if no answer has arrived. */
     this.status = status;
     this.code = code;
     this.requestId = requestId;
+    this.answer = answer;
   }
 }
 
@@ -121,5 +124,5 @@ export function errorOf(request) {
     xmlOf(request)?.querySelector(name)?.textContent ?? responseText.match(`<${name}>([^<]*)`)?.[1];
   const plain = type.startsWith("text/plain") && responseText.trim();
   const message = plain || field("Message") || `The server has answered ${status} ${statusText}`;
-  return new ApiError({ status, code: field("Code") ?? String(status), message, requestId });
+  return new ApiError({ status, code: field("Code") ?? String(status), message, requestId, answer: request });
 }

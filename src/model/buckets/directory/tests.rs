@@ -6,6 +6,7 @@ use cairn_s3::address::Namespace;
 use cairn_types::{BucketId, BucketName};
 
 use super::{Buckets, Moment, QualifiedName};
+use crate::Accounts;
 use crate::fake_root::FakeRoot;
 
 fn has(id: u64) -> impl FnMut(&Query) -> Result<Answer, ServiceError> + Send + 'static {
@@ -14,6 +15,12 @@ fn has(id: u64) -> impl FnMut(&Query) -> Result<Answer, ServiceError> + Send + '
 
 fn has_none(_: &Query) -> Result<Answer, ServiceError> {
     Ok(Answer::Refused(Refusal::NoSuchBucket))
+}
+
+/// The accounts come from another shard, so that `root` counts only the lookups of buckets.
+fn buckets_of(root: &FakeRoot, context: &Context) -> Buckets {
+    let without_accounts = FakeRoot::new(|_| Ok(Answer::Refused(Refusal::NoSuchEntity)));
+    Buckets::new(root.client(context), Accounts::new(context.clone(), without_accounts.client(context)))
 }
 
 async fn find(buckets: &Buckets, context: &Context, since: Moment) -> Option<u64> {
@@ -27,7 +34,7 @@ async fn find(buckets: &Buckets, context: &Context, since: Moment) -> Option<u64
 fn buckets_are_cached_but_missing_ones_are_not() {
     sim::run(1, |context| async move {
         let root = FakeRoot::new(has_none);
-        let buckets = Buckets::new(root.client(&context));
+        let buckets = buckets_of(&root, &context);
         assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, None);
         root.answer(has(7));
         assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, Some(7), "another gateway just created it");
@@ -40,7 +47,7 @@ fn buckets_are_cached_but_missing_ones_are_not() {
 fn current_lookups_ask_the_root_shard_and_deleted_buckets_are_forgotten() {
     sim::run(2, |context| async move {
         let root = FakeRoot::new(has(7));
-        let buckets = Buckets::new(root.client(&context));
+        let buckets = buckets_of(&root, &context);
         assert_eq!(find(&buckets, &context, buckets.moment()).await, Some(7));
         root.answer(has(8));
         assert_eq!(find(&buckets, &context, Moment::ANY_CACHED).await, Some(7));
@@ -56,7 +63,7 @@ fn current_lookups_ask_the_root_shard_and_deleted_buckets_are_forgotten() {
 fn a_recent_lookup_is_not_repeated() {
     sim::run(3, |context| async move {
         let root = FakeRoot::new(has(7));
-        let buckets = Buckets::new(root.client(&context));
+        let buckets = buckets_of(&root, &context);
         let began = buckets.moment();
         for _ in 0..1_000 {
             assert_eq!(find(&buckets, &context, began).await, Some(7));

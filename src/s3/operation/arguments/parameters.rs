@@ -114,6 +114,12 @@ impl RequestParameters<'_> {
             .map(|number| Some(AccountId { number }))
             .ok_or_else(|| S3Error::new(S3ErrorCode::InvalidBucketOwnerAWSAccountID).element("Header", name))
     }
+
+    /// Returns the account that a call to S3 Control is about.
+    pub(crate) fn control_account(&self) -> Result<AccountId, S3Error> {
+        let invalid = || S3Error::with_message(S3ErrorCode::InvalidRequest, "x-amz-account-id must have 12 digits");
+        self.owner("x-amz-account-id").ok().flatten().ok_or_else(invalid)
+    }
 }
 
 /// Parses a version id. `name` is the parameter or the XML element that held it; the error repeats this name.

@@ -12,7 +12,7 @@ use http::Method;
 
 pub(super) use guarded_headers::{Guarded, GuardedHeaders};
 pub(crate) use resource::control_path;
-pub(super) use resource::{ControlPath, ObjectName, RoutedResource, ServiceRoot};
+pub(super) use resource::{AccountBlockPath, ControlPath, ObjectName, RoutedResource, ServiceRoot};
 pub(super) use route::S3Route;
 
 use self::resource::RequestPath;

@@ -29,10 +29,22 @@ pub struct ObjectName {
 
 /// The decoded path after `/v20180820/`.
 ///
-/// Such paths belong to S3 Control, a separate API of AWS. Of that API, Cairn implements only the operations for bucket
-/// tags, because Terraform uses them for every bucket.
+/// Such paths belong to S3 Control, a separate API of AWS. Of that API, Cairn implements only the account's public
+/// access block, and the operations for bucket tags, because Terraform uses them for every bucket.
 pub struct ControlPath {
     rest: String,
+}
+
+/// `/v20180820/configuration/publicAccessBlock`. Its routes must come before those of [`ControlPath`].
+pub struct AccountBlockPath;
+
+impl RoutedResource for AccountBlockPath {
+    fn take(path: RequestPath) -> Result<Self, RequestPath> {
+        match path {
+            RequestPath::Control(path) if path.rest == "configuration/publicAccessBlock" => Ok(Self),
+            other => Err(other),
+        }
+    }
 }
 
 impl RoutedResource for ServiceRoot {

@@ -729,13 +729,18 @@ fn the_control_api_is_known_by_its_header() {
     assert_eq!(other.bucket(), None);
     for (method, path, expected) in [
         ("PUT", path, S3ErrorCode::NotImplemented),
-        ("GET", "/v20180820/configuration/publicAccessBlock", S3ErrorCode::NotImplemented),
+        ("GET", "/v20180820/accesspoint", S3ErrorCode::NotImplemented),
         ("GET", "/v20180820/tags/bkt", S3ErrorCode::InvalidRequest),
         ("GET", "/v20180820/tags/%zz", S3ErrorCode::InvalidURI),
     ] {
         assert_eq!(code(method, path, account), expected, "{method} {path}");
     }
     assert_eq!(operation("GET", path, NONE).name(), "GetObject");
+    let block = "/v20180820/configuration/publicAccessBlock";
+    for (method, verb) in [("GET", "Get"), ("PUT", "Put"), ("DELETE", "Delete")] {
+        assert_eq!(operation(method, block, account).name(), format!("{verb}AccountPublicAccessBlock"));
+        assert_eq!(code(method, block, &[("x-amz-account-id", "42")]), S3ErrorCode::InvalidRequest);
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 // Finds out whether a bucket is public.
 
-import { ApiError, isTransient } from "../../api/http.js";
+import { ApiError, isError, isTransient, xmlOf } from "../../api/http.js";
+import { s3 } from "../../api/services.js";
 import { UNKNOWN } from "../../lib/format.js";
 import { text } from "../../lib/xml.js";
 import { badge } from "../../ui/layout.js";
@@ -12,7 +13,7 @@ import { texts } from "./fields.js";
 export const PUBLIC_GROUP = /\/global\/(All|Authenticated)Users$/;
 
 /**
- * Judges by the policy, the bucket's ACL and the public access block. Rejects only if another attempt may succeed.
+ * Judges by the policy, the bucket's ACL and the public access blocks. Rejects only if another attempt may succeed.
  * @param {string} bucket
  * @param {AbortSignal} [signal]
  * @returns {Promise<Exposure>}
@@ -26,10 +27,25 @@ export async function readExposure(bucket, signal) {
     { blocker: "IgnorePublicAcls", isOpen: groups?.some((group) => PUBLIC_GROUP.test(group)) },
   ].filter((way) => way.isOpen !== false);
   if (ways.length === 0) return "private";
-  const block = await read("publicAccessBlock");
-  const left = ways.filter((way) => text(block?.root, way.blocker) !== "true");
+  const isOn = await readBlocks(bucket, signal).catch(unlessTransient);
+  const left = ways.filter((way) => !isOn?.(way.blocker));
   if (left.length === 0) return "private";
-  return block && left.some((way) => way.isOpen) ? "public" : "unknown";
+  return isOn && left.some((way) => way.isOpen) ? "public" : "unknown";
+}
+
+/**
+ * Returns a function that tells whether a switch is on in the public access block of the bucket or of its account.
+ * @param {string} bucket
+ * @param {AbortSignal} [signal]
+ */
+async function readBlocks(bucket, signal) {
+  const answer = await s3("GET", { bucket, publicAccessBlock: "" }, { signal }).catch((error) => {
+    if (!isError(error, "NoSuchPublicAccessBlockConfiguration")) throw error;
+    return /** @type {XMLHttpRequest} */ (error.answer);
+  });
+  const ofAccount = answer.getResponseHeader("x-cairn-account-block")?.split(",") ?? [];
+  const root = xmlOf(answer)?.documentElement;
+  return (/** @type {string} */ name) => ofAccount.includes(name) || text(root, name) === "true";
 }
 
 /** @param {Exposure} exposure */
@@ -46,9 +62,8 @@ export function exposureMark(exposure) {
 export function mentionBlock(blocker) {
   return async (refusal, bucket) => {
     if (!(refusal instanceof ApiError) || refusal.code !== "AccessDenied") throw refusal;
-    const block = await readDocument(bucket, "publicAccessBlock").catch(() => null);
-    if (text(block?.root, blocker) === "true")
-      refusal.message += " (the public access block forbids new public access)";
+    const isOn = await readBlocks(bucket).catch(() => null);
+    if (isOn?.(blocker)) refusal.message += " (the public access block forbids new public access)";
     throw refusal;
   };
 }
