@@ -1,5 +1,6 @@
 //! Operations on the LDAP directory. A cluster has one, because a sign-in names no account.
 
+use cairn_catalog::format::LDAP_SERVERS_FORMAT;
 use cairn_iam::store::HolderKind::Ldap;
 use cairn_iam::store::{Transaction, check_authority};
 use cairn_iam::transact;
@@ -7,7 +8,9 @@ use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Perf
 use cairn_model::identity::documents::DIRECTORY_KIND;
 use cairn_model::identity::draw_id;
 use cairn_model::ldap::{DirectorySettings, Entry, Inquiry, is_filter};
-use cairn_model::limits::LDAP_RECHECK_MAX;
+use cairn_model::limits::{LDAP_RECHECK_MAX, LDAP_SERVERS_MAX};
+use cairn_model::unfinished_upgrade;
+use cairn_policy::IdentityPolicy;
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use http::Uri;
@@ -31,6 +34,7 @@ pub struct LdapSearch {
 pub struct LdapInfo {
     /// The name of the account in which the users act.
     pub account: String,
+    /// The URLs of all servers, with a space between them.
     pub url: String,
     pub plain: bool,
     pub bind_dn: String,
@@ -39,6 +43,9 @@ pub struct LdapInfo {
     pub recheck_seconds: u64,
     /// Distinguished names with their policies.
     pub attached: Vec<(String, Vec<String>)>,
+    /// The names in `attached` that lie below neither base, so that their policies apply to nobody.
+    #[serde(default)]
+    pub unreached: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -46,6 +53,18 @@ pub struct LdapEntry {
     pub dn: String,
     pub groups: Vec<String>,
     pub policies: Vec<String>,
+    /// The groups that contain one of `groups`, at any depth.
+    #[serde(default)]
+    pub outer_groups: Vec<String>,
+    /// The policies of the outer groups. Only their `Deny` statements apply.
+    #[serde(default)]
+    pub outer_policies: Vec<String>,
+    /// The URLs to which the searches were referred. Cairn does not follow them.
+    #[serde(default)]
+    pub ignored_references: Vec<String>,
+    /// If the directory has several servers, each one that fails, with the reason.
+    #[serde(default)]
+    pub failing_servers: Vec<String>,
 }
 
 /// Returns the settings of the directory, and the account of its users.
@@ -96,13 +115,13 @@ async fn store_settings(by: &Administrator, mut settings: Option<DirectorySettin
     Ok(())
 }
 
-/// Replaces all settings of the directory. Stores nothing unless the directory answers.
+/// Replaces all settings of the directory. Stores nothing unless one of its servers answers.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetLdap {
     /// The account in which the users act.
     pub account: Option<AccountReference>,
-    /// `ldaps://HOST`, or `ldap://HOST` with StartTLS.
+    /// `ldaps://HOST`, or `ldap://HOST` with StartTLS. Separate the URLs of several servers by spaces or commas.
     pub url: String,
     /// Whether to use `ldap://` without StartTLS.
     pub plain: bool,
@@ -126,14 +145,23 @@ impl Perform for SetLdap {
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<LdapInfo, AdminError> {
-        if let Some(fault) = self.fault() {
+        let urls: Vec<_> = self.url.split([' ', ',']).filter(|url| !url.is_empty()).collect();
+        if !(1..=LDAP_SERVERS_MAX).contains(&urls.len()) {
+            return Err(AdminError::Invalid(format!("name 1 to {LDAP_SERVERS_MAX} URLs such as ldaps://HOST")));
+        }
+        if let Some(fault) = urls.iter().find_map(|url| self.fault(url)) {
             return Err(AdminError::Invalid(fault.to_owned()));
+        }
+        if urls.len() > 1
+            && let Some(advice) = unfinished_upgrade(&by.model, LDAP_SERVERS_FORMAT).await?
+        {
+            return Err(AdminError::NeedsUpgrade(format!("several LDAP servers need a finished upgrade. {advice}")));
         }
         check_authority(&self.authority)?;
         let (group_base, group_filter) = self.groups.map(|groups| (groups.base, groups.filter)).unwrap_or_default();
         let mut settings = DirectorySettings {
             account: by.account(self.account.as_ref()).await?.id,
-            url: self.url,
+            url: urls.join(" "),
             is_plain: self.plain,
             authority: self.authority,
             bind_dn: self.bind_dn,
@@ -153,8 +181,8 @@ impl Perform for SetLdap {
 }
 
 impl SetLdap {
-    fn fault(&self) -> Option<&'static str> {
-        let url = self.url.parse::<Uri>().ok().filter(|url| url.path() == "/" && !self.url.contains(['@', '?']));
+    fn fault(&self, text: &str) -> Option<&'static str> {
+        let url = text.parse::<Uri>().ok().filter(|url| url.path() == "/" && !text.contains(['@', '?']));
         let names_user = |search: &LdapSearch, marks: &[&str]| {
             !search.base.is_empty()
                 && is_filter(&search.filter)
@@ -196,8 +224,10 @@ impl Perform for ShowLdap {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<LdapInfo, AdminError> {
         let (settings, store) = directory(by).await?;
+        let attached: Vec<(String, _)> = all(&store, Ldap, |entry| (entry.name, entry.row.policies)).await?;
         Ok(LdapInfo {
-            attached: all(&store, Ldap, |entry| (entry.name, entry.row.policies)).await?,
+            unreached: attached.iter().map(|(dn, _)| dn.clone()).filter(|dn| !settings.reaches(dn)).collect(),
+            attached,
             account: store.account.row.name,
             url: settings.url,
             plain: settings.is_plain,
@@ -250,7 +280,12 @@ impl Perform for TestLdap {
             None => find_bases(by, &settings).await?,
         };
         let granted = store.grants_of(Ldap, entry.names()).await?.policies;
+        let of_outer_groups = store.grants_of(Ldap, entry.outer_groups.clone()).await?.policies;
         Ok(LdapEntry {
+            outer_groups: entry.outer_groups,
+            outer_policies: of_outer_groups.into_iter().map(|policy| policy.name).collect(),
+            ignored_references: entry.references.into_iter().collect(),
+            failing_servers: failing_servers(by, &settings).await,
             dn: entry.dn,
             groups: entry.groups,
             policies: granted.into_iter().map(|policy| policy.name).collect(),
@@ -258,7 +293,18 @@ impl Perform for TestLdap {
     }
 }
 
-/// Attaches a policy to an entry, which the directory must have.
+async fn failing_servers(by: &Administrator, settings: &DirectorySettings) -> Vec<String> {
+    let urls: Vec<_> = settings.urls().collect();
+    if urls.len() == 1 {
+        return Vec::new();
+    }
+    let directory = by.model.identities().directory();
+    let probes: Vec<_> = urls.iter().map(|url| directory.probe(settings, url)).collect();
+    let answers = futures::future::join_all(probes).await;
+    urls.iter().zip(answers).filter_map(|(url, answer)| Some(format!("{url}: {}", answer.err()?))).collect()
+}
+
+/// Attaches a policy to an entry, which the directory must have. A policy with a `Deny` needs an entry below a base.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AttachLdapPolicy {
@@ -283,11 +329,21 @@ impl Perform for AttachLdapPolicy {
         }
         transact!(store, {
             let mut entry = store.find_or_create(Ldap, &dn).await?;
-            entry.attach(&store.policy_to_attach(self.policy.as_str()).await?)?;
+            let policy = store.policy_to_attach(self.policy.as_str()).await?;
+            if !settings.reaches(&dn) && has_deny(policy.document()) {
+                let message =
+                    "the entry lies below neither --user-base nor --group-base, so the Deny would stop nobody";
+                return Err(AdminError::Invalid(message.to_owned()));
+            }
+            entry.attach(&policy)?;
             store.put(&entry);
         });
         Ok(Done {})
     }
+}
+
+fn has_deny(document: &str) -> bool {
+    IdentityPolicy::parse(document.as_bytes()).is_ok_and(|policy| policy.only_denies().is_some())
 }
 
 /// Detaches a policy. With the name that `ldap/show` lists, this works without the directory.

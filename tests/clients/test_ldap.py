@@ -1,6 +1,8 @@
 """AssumeRoleWithLDAPIdentity against OpenLDAP, through minio-py."""
 
 import re
+import socket
+import time
 from contextlib import closing
 from urllib.parse import urlencode
 
@@ -11,8 +13,10 @@ from minio.credentials import LdapIdentityProvider
 from harness import manual
 from harness.accounts import Refused, admin_cli
 from harness.identity import Temporary, Tenant, allow, code_of, deny, policy
+from harness.kept_data import FOLDER, restore
+from harness.processes import free_port
 from harness.regions import SmallServer, admin_environment
-from harness.sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, USER_PASSWORD, PrivateAuthority, Slapd
+from harness.sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, SUFFIX, USER_PASSWORD, PrivateAuthority, Slapd
 from harness.waiting import wait_until
 from test_traces import receiving
 
@@ -150,6 +154,52 @@ def test_bad_settings_are_not_stored_and_sessions_outlast_a_short_outage(server,
     assert tenant.rights(keys) == "r"
     admin.call("ldap", "detach", "readonly", "--dn", slapd.editors)
     assert code_of(keys.client(server).list_buckets) == "InvalidToken"
+
+
+def test_a_silent_server_delays_only_the_first_call(server, slapd):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        silent, closed = f"ldap://127.0.0.1:{listener.getsockname()[1]}", f"ldap://127.0.0.1:{free_port()}"
+        tenant = connect(server, slapd, silent, f"{closed},{slapd.url}", "--plain")
+        began = time.monotonic()
+        keys = sign_in(server)
+        assert time.monotonic() - began < 2 and tenant.rights(keys) == "r"
+    assert refusal(server, "alice", "wrong") == (403, "AccessDenied")
+    failing = admin_cli(server).call("ldap", "test")["failing_servers"]
+    assert [text.split(": ")[0] for text in failing] == [silent, closed]
+
+
+def test_several_servers_wait_for_the_end_of_an_upgrade(own_server, slapd):
+    restore(own_server, FOLDER / "format-2")
+    own_server.start()
+    connect(own_server, slapd, slapd.url, "--plain")
+    with pytest.raises(Refused, match="several LDAP servers need a finished upgrade"):
+        connect(own_server, slapd, slapd.url, slapd.url, "--plain")
+
+
+def test_a_deny_on_an_outer_group_applies_and_its_allow_does_not(server, slapd):
+    tenant, admin = connect(server, slapd, slapd.url, "--plain"), admin_cli(server)
+    staff = slapd.group("staff", slapd.editors)
+    everybody = slapd.group("everybody", staff)
+    slapd.change(staff, "changetype: modify", "add: member", f"member: {everybody}")
+    tenant.policy("outer", allow("s3:*"), deny("s3:GetObject"))
+    admin.call("ldap", "attach", "outer", "--dn", everybody)
+    assert tenant.rights(sign_in(server)) == ""
+    shown = admin.call("ldap", "test", "alice")
+    assert (shown["outer_groups"], shown["outer_policies"]) == ([everybody, staff], ["outer"])
+
+
+def test_groups_that_the_searches_cannot_find_are_reported(server, slapd):
+    tenant, admin = connect(server, slapd, slapd.url, "--plain"), admin_cli(server)
+    elsewhere = f"ldap://127.0.0.1:{free_port()}/ou=far"
+    slapd.change(f"ou=far,{GROUPS}", "objectClass: referral", "objectClass: extensibleObject", f"ref: {elsewhere}")
+    [reference] = admin.call("ldap", "test", "alice")["ignored_references"]
+    assert reference.startswith(elsewhere)
+    outside = slapd.change(f"cn=outside,{SUFFIX}", "objectClass: groupOfNames", f"member: {slapd.alice}")
+    tenant.policy("closed", deny("s3:GetObject"))
+    with pytest.raises(Refused, match="would stop nobody"):
+        admin.call("ldap", "attach", "closed", "--dn", outside)
+    admin.call("ldap", "attach", "readonly", "--dn", outside)
+    assert admin.call("ldap", "show")["unreached"] == [outside]
 
 
 def test_no_password_or_token_reaches_a_log_or_a_trace(own_server, slapd, tmp_path):

@@ -17,7 +17,11 @@ use super::signed_client::SignedClient;
 
 pub(super) fn command() -> Command {
     let set = api_command("set", "Tests a directory, and replaces all settings with these").args([
-        Arg::new("url").value_name("URL").required(true).help("ldaps://HOST[:PORT], or ldap:// for StartTLS"),
+        Arg::new("url")
+            .value_name("URL")
+            .required(true)
+            .num_args(1..)
+            .help("ldaps://HOST[:PORT], or ldap:// for StartTLS; one for each server"),
         account_argument().help("account in which the directory's users act [default: your own]"),
         option("authority", "FILE", "PEM file of the directory's certificate authority [default: the system's]"),
         Arg::new("plain").long("plain").action(ArgAction::SetTrue).help("send passwords to ldap:// without TLS"),
@@ -74,7 +78,7 @@ fn settings(matches: &ArgMatches) -> Result<SetLdap> {
     let password = file_text(matches, "bind-password-file")?.unwrap_or_default();
     Ok(SetLdap {
         account: account(matches)?,
-        url: text("url"),
+        url: matches.get_many::<String>("url").into_iter().flatten().cloned().collect::<Vec<_>>().join(" "),
         plain: matches.get_flag("plain"),
         authority: file_text(matches, "authority")?.unwrap_or_default(),
         bind_dn: text("bind-dn"),
@@ -89,7 +93,9 @@ fn info(info: &LdapInfo) -> String {
     let search = |search: &LdapSearch| format!("{} below {}", search.filter, search.base);
     let (users, groups) = (search(&info.users), info.groups.as_ref().map(search));
     let url = if info.plain { format!("{} without TLS", info.url) } else { info.url.clone() };
-    let attached: Vec<_> = info.attached.iter().map(|(dn, names)| format!("{} to {dn}", names.join(", "))).collect();
+    let remark = |dn| if info.unreached.contains(dn) { " (no effect: below neither base)" } else { "" };
+    let attached: Vec<_> =
+        info.attached.iter().map(|(dn, names)| format!("{} to {dn}{}", names.join(", "), remark(dn))).collect();
     let mut lines = vec![
         ("url", url.as_str()),
         ("account", &info.account),
@@ -105,5 +111,9 @@ fn entry(entry: &LdapEntry) -> String {
     let mut lines = vec![("found", entry.dn.as_str())];
     lines.extend(entry.groups.iter().map(|dn| ("group", dn.as_str())));
     lines.extend(entry.policies.iter().map(|name| ("policy", name.as_str())));
+    lines.extend(entry.outer_groups.iter().map(|dn| ("outer group", dn.as_str())));
+    lines.extend(entry.outer_policies.iter().map(|name| ("only Deny of", name.as_str())));
+    lines.extend(entry.ignored_references.iter().map(|url| ("ignored reference", url.as_str())));
+    lines.extend(entry.failing_servers.iter().map(|text| ("failing server", text.as_str())));
     fields(&lines)
 }

@@ -34,7 +34,7 @@ impl Sts<'_> {
             user_name: entry.user_name.clone(),
             dn: entry.dn.clone(),
         };
-        if directory.keep(&settings, &user, entry.names()) {
+        if directory.keep(&settings, &user, entry.memberships()) {
             model.identities().note_change(&settings.account);
         }
         let store = Transaction::of(model, &settings.account.digits).await?;

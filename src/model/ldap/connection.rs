@@ -1,14 +1,16 @@
-//! One conversation with an LDAP server. `ldap3` opens its own socket, so this file cannot run in the simulator.
+//! One conversation with an LDAP server. `ldap3` needs a real socket, so this file cannot run in the simulator.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 
 use cairn_http_client::Trust;
 use futures::FutureExt;
-use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry, SearchOptions, ldap_escape};
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry, SearchOptions, StdStream, ldap_escape};
+use tokio::sync::Semaphore;
 
 use super::{DirectoryError, DirectorySettings};
-use crate::limits::LDAP_GROUPS_MAX;
+use crate::limits::{LDAP_GROUPS_MAX, LDAP_GROUPS_PER_SEARCH};
 
 // Result codes of RFC 4511.
 const NO_SUCH_OBJECT: u32 = 32;
@@ -17,6 +19,8 @@ const BUSY: u32 = 51;
 const UNAVAILABLE: u32 = 52;
 /// Asks for no attributes.
 const ONLY_THE_NAME: &str = "1.1";
+/// The matching rule with which Active Directory follows nested groups itself.
+const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
 /// Has no `Debug`, so that the password is never logged.
 #[derive(Clone, Copy)]
@@ -36,6 +40,10 @@ pub enum Inquiry<'a> {
 pub struct Entry {
     pub dn: String,
     pub groups: Vec<String>,
+    /// The groups that contain one of `groups`, at any depth.
+    pub outer_groups: Vec<String>,
+    /// The URLs of other servers that the searches were referred to. Cairn does not follow them.
+    pub references: BTreeSet<String>,
     /// The login name as the directory stores it. Many typed spellings find one user, so they must decide nothing.
     pub user_name: String,
 }
@@ -45,28 +53,52 @@ impl Entry {
     pub fn names(&self) -> Vec<String> {
         std::iter::once(&self.dn).chain(&self.groups).cloned().collect()
     }
+
+    pub fn memberships(&self) -> Memberships {
+        Memberships { direct: self.names(), outer_groups: self.outer_groups.clone() }
+    }
+}
+
+/// The distinguished names whose policies apply to a user. Empty if the user has left the directory.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Memberships {
+    /// The user and its groups.
+    pub(crate) direct: Vec<String>,
+    /// Only the `Deny` statements of these groups apply.
+    pub(crate) outer_groups: Vec<String>,
+}
+
+/// One call to the directory, which may ask several servers at once.
+pub(super) struct Call<'a> {
+    pub(super) settings: &'a DirectorySettings,
+    /// The password for searches.
+    pub(super) password: &'a str,
+    pub(super) inquiry: Inquiry<'a>,
+    /// Has one permit. Only one server may judge the user's password, or one mistake would count twice for a lock-out.
+    pub(super) password_check: Semaphore,
 }
 
 pub fn is_filter(text: &str) -> bool {
     ldap3::parse_filter(text).is_ok()
 }
 
-pub(super) async fn ask(
-    settings: &DirectorySettings,
-    password: &str,
-    inquiry: Inquiry<'_>,
-) -> Result<Option<Entry>, DirectoryError> {
+/// Asks the server `url` at one of its addresses.
+pub(super) async fn ask(call: &Call<'_>, url: &str, address: SocketAddr) -> Result<Option<Entry>, DirectoryError> {
+    let settings = call.settings;
     let conversation = async {
         let trust = match settings.authority.as_str() {
             "" => Trust::SystemAnd(Vec::new()),
             text => Trust::OnlyText(text.to_owned()),
         };
         let config = trust.client_config().map_err(failed("reading the authorities"))?;
+        #[allow(clippy::disallowed_methods, reason = "`ldap3` accepts no stream of the runtime")]
+        let socket = tokio::net::TcpStream::connect(address).await.and_then(tokio::net::TcpStream::into_std);
         let options = LdapConnSettings::new().set_config(config).set_starttls(!settings.is_plain);
-        let (connection, ldap) =
-            LdapConnAsync::with_settings(options, &settings.url).await.map_err(failed("connecting"))?;
+        let options = options.set_std_stream(StdStream::Tcp(socket.map_err(failed("connecting"))?));
+        let (connection, ldap) = LdapConnAsync::with_settings(options, url).await.map_err(failed("connecting"))?;
+        let conversation = Conversation { ldap, settings, references: BTreeSet::new() };
         // The connection ends when `converse` drops its handle.
-        futures::future::join(converse(ldap, settings, password, inquiry), connection.drive()).await.0
+        futures::future::join(converse(conversation, call), connection.drive()).await.0
     };
     // `ldap3` panics on a malformed answer.
     AssertUnwindSafe(conversation)
@@ -75,17 +107,13 @@ pub(super) async fn ask(
         .map_err(|_| DirectoryError("its answer is malformed".to_owned()))?
 }
 
-async fn converse(
-    mut ldap: Ldap,
-    settings: &DirectorySettings,
-    password: &str,
-    inquiry: Inquiry<'_>,
-) -> Result<Option<Entry>, DirectoryError> {
-    let bound = ldap.simple_bind(&settings.bind_dn, password).await;
+async fn converse(mut server: Conversation<'_>, call: &Call<'_>) -> Result<Option<Entry>, DirectoryError> {
+    let Call { settings, password, inquiry, .. } = *call;
+    let bound = server.ldap.simple_bind(&settings.bind_dn, password).await;
     bound.and_then(ldap3::LdapResult::success).map_err(failed("binding for searches"))?;
     let user_name = match inquiry {
         Inquiry::Name(dn) => {
-            let found = search(&mut ldap, dn, Scope::Base, "(objectClass=*)", ONLY_THE_NAME).await?;
+            let found = server.search(dn, Scope::Base, "(objectClass=*)", ONLY_THE_NAME).await?;
             return Ok(found.first().map(|entry| Entry { dn: entry.dn.to_lowercase(), ..Entry::default() }));
         }
         // Directories take a bind with an empty password as an anonymous one, and let it succeed.
@@ -94,7 +122,7 @@ async fn converse(
     };
     let login = LoginAttribute::of(&settings.user_filter).unwrap_or_default();
     let filter = settings.user_filter.replace("%s", &ldap_escape(user_name));
-    let found = search(&mut ldap, &settings.user_base, Scope::Subtree, &filter, login.attribute).await?;
+    let found = server.search(&settings.user_base, Scope::Subtree, &filter, login.attribute).await?;
     let [SearchEntry { dn, attrs, .. }] = &found[..] else { return Ok(None) };
     let names: BTreeSet<_> = attrs.values().flatten().filter_map(|value| login.name_in(value)).collect();
     let Some(user_name) = login.main_name(dn, &names) else {
@@ -109,26 +137,28 @@ async fn converse(
     // Two users with one name would share the rights of `${aws:username}`.
     let by_name = settings.user_filter.replace("%s", &ldap_escape(user_name.as_str()));
     if by_name != filter
-        && search(&mut ldap, &settings.user_base, Scope::Subtree, &by_name, ONLY_THE_NAME).await?.len() != 1
+        && server.search(&settings.user_base, Scope::Subtree, &by_name, ONLY_THE_NAME).await?.len() != 1
     {
         return Ok(None);
     }
-    let mut groups = Vec::new();
-    if !settings.group_base.is_empty() {
-        let filters: String = names.iter().map(|name| group_filter(settings, name, dn)).collect();
-        groups =
-            search(&mut ldap, &settings.group_base, Scope::Subtree, &format!("(|{filters})"), ONLY_THE_NAME).await?;
-    }
+    let groups = server.groups_of(&names, std::slice::from_ref(dn)).await?;
+    let outer_groups = server.outer_groups(&names, &groups).await?;
     if let Inquiry::SignIn { password, .. } = inquiry {
-        match ldap.simple_bind(dn, password).await.map_err(failed("binding as the user"))?.rc {
-            0 => {}
-            BUSY | UNAVAILABLE => return Err(DirectoryError("it is too busy to check a password".to_owned())),
-            _ => return Ok(None),
+        let turn = call.password_check.acquire().await.expect("the semaphore is never closed");
+        let code = server.ldap.simple_bind(dn, password).await.map_err(failed("binding as the user"))?.rc;
+        if matches!(code, BUSY | UNAVAILABLE) {
+            return Err(DirectoryError("it is too busy to check a password".to_owned()));
+        }
+        turn.forget();
+        if code != 0 {
+            return Ok(None);
         }
     }
     Ok(Some(Entry {
         dn: dn.to_lowercase(),
-        groups: groups.iter().map(|group| group.dn.to_lowercase()).collect(),
+        groups: groups.iter().map(|group| group.to_lowercase()).collect(),
+        outer_groups,
+        references: server.references,
         user_name,
     }))
 }
@@ -170,24 +200,78 @@ fn group_filter(settings: &DirectorySettings, user_name: &str, dn: &str) -> Stri
     if filter.starts_with('(') { filter } else { format!("({filter})") }
 }
 
-/// Returns the matching entries. An incomplete result is an error, because a missing group could carry a `Deny`.
-async fn search(
-    ldap: &mut Ldap,
-    base: &str,
-    scope: Scope,
-    filter: &str,
-    attribute: &str,
-) -> Result<Vec<SearchEntry>, DirectoryError> {
-    let step = format!("searching {base}");
-    let ldap = ldap.with_search_options(SearchOptions::new().sizelimit(LDAP_GROUPS_MAX));
-    let result = ldap.search(base, scope, filter, [attribute]).await.map_err(failed(&step))?;
-    if scope == Scope::Base && matches!(result.1.rc, NO_SUCH_OBJECT | INVALID_DN_SYNTAX) {
-        return Ok(Vec::new());
-    }
-    let (entries, _) = result.success().map_err(failed(&step))?;
-    Ok(entries.into_iter().map(SearchEntry::construct).collect())
+struct Conversation<'a> {
+    ldap: Ldap,
+    settings: &'a DirectorySettings,
+    /// The continuation references of all searches so far (RFC 4511, 4.5.3).
+    references: BTreeSet<String>,
 }
 
-fn failed<E: std::fmt::Display>(step: &str) -> impl FnOnce(E) -> DirectoryError {
+impl Conversation<'_> {
+    /// Returns the groups that name one of `members`, or one of the user's login names.
+    async fn groups_of(&mut self, logins: &BTreeSet<&str>, members: &[String]) -> Result<Vec<String>, DirectoryError> {
+        let settings = self.settings;
+        if settings.group_base.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut filters = String::new();
+        for dn in members {
+            filters.extend(logins.iter().map(|name| group_filter(settings, name, dn)));
+        }
+        let found = self.search(&settings.group_base, Scope::Subtree, &format!("(|{filters})"), ONLY_THE_NAME).await?;
+        Ok(found.into_iter().map(|group| group.dn).collect())
+    }
+
+    /// Returns the further groups that contain one of `groups`, at any depth, in lower case.
+    async fn outer_groups(
+        &mut self,
+        logins: &BTreeSet<&str>,
+        groups: &[String],
+    ) -> Result<Vec<String>, DirectoryError> {
+        let filter = &self.settings.group_filter;
+        if !filter.contains("%d") || filter.contains(IN_CHAIN) {
+            return Ok(Vec::new());
+        }
+        let mut seen: BTreeSet<_> = groups.iter().map(|dn| dn.to_lowercase()).collect();
+        let mut unvisited = groups.to_vec();
+        let mut outer = Vec::new();
+        while !unvisited.is_empty() {
+            let members = unvisited.split_off(unvisited.len().saturating_sub(LDAP_GROUPS_PER_SEARCH));
+            for dn in self.groups_of(logins, &members).await? {
+                if seen.insert(dn.to_lowercase()) {
+                    outer.push(dn.to_lowercase());
+                    unvisited.push(dn);
+                }
+            }
+            if outer.len() > LDAP_GROUPS_MAX as usize {
+                return Err(DirectoryError(format!("the user has more than {LDAP_GROUPS_MAX} outer groups")));
+            }
+        }
+        outer.sort();
+        Ok(outer)
+    }
+
+    /// Returns the matching entries. An incomplete result is an error, because a missing group could carry a `Deny`.
+    /// References are only noted: Active Directory sends some for every search from the root of a domain.
+    async fn search(
+        &mut self,
+        base: &str,
+        scope: Scope,
+        filter: &str,
+        attribute: &str,
+    ) -> Result<Vec<SearchEntry>, DirectoryError> {
+        let step = format!("searching {base}");
+        let ldap = self.ldap.with_search_options(SearchOptions::new().sizelimit(LDAP_GROUPS_MAX));
+        let result = ldap.search(base, scope, filter, [attribute]).await.map_err(failed(&step))?;
+        if scope == Scope::Base && matches!(result.1.rc, NO_SUCH_OBJECT | INVALID_DN_SYNTAX) {
+            return Ok(Vec::new());
+        }
+        let (entries, end) = result.success().map_err(failed(&step))?;
+        self.references.extend(end.refs);
+        Ok(entries.into_iter().map(SearchEntry::construct).collect())
+    }
+}
+
+pub(super) fn failed<E: std::fmt::Display>(step: &str) -> impl FnOnce(E) -> DirectoryError {
     move |error| DirectoryError(format!("{step}: {error}"))
 }

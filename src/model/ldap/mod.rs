@@ -5,6 +5,7 @@
 //! no error (X5).
 
 mod connection;
+mod servers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,12 +21,17 @@ use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, ShardId};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use zeroize::Zeroizing;
 
-pub use self::connection::{Entry, Inquiry, is_filter};
+use self::connection::Call;
+pub use self::connection::{Entry, Inquiry, Memberships, is_filter};
+use self::servers::Servers;
 use crate::ClusterKey;
 use crate::identity::DirectorySource;
 use crate::identity::documents::DIRECTORY_KIND;
-use crate::limits::{LDAP_CALLS_MAX, LDAP_RETRY_PAUSE, LDAP_STALE_MAX, LDAP_USERS_KEPT_MAX, LDAP_WAIT_MAX};
+use crate::limits::{
+    LDAP_CALLS_MAX, LDAP_RETRY_PAUSE, LDAP_SERVER_WAIT, LDAP_STALE_MAX, LDAP_USERS_KEPT_MAX, LDAP_WAIT_MAX,
+};
 
 record! {
     pub struct DirectorySettings {
@@ -33,6 +39,7 @@ record! {
         1 => pub id: String,
         /// The account in which the directory's users act.
         2 => pub account: CanonicalId,
+        /// From format 3 on, this can be several URLs with a space between them.
         3 => pub url: String,
         /// Whether an `ldap://` URL is used without StartTLS.
         4 => pub is_plain: bool,
@@ -50,6 +57,18 @@ record! {
     }
 }
 
+impl DirectorySettings {
+    pub fn urls(&self) -> impl Iterator<Item = &str> {
+        self.url.split(' ')
+    }
+
+    /// Returns whether the searches can find the entry `dn`, because it lies below one of the bases.
+    pub fn reaches(&self, dn: &str) -> bool {
+        let plain = |name: &str| format!(",{}", name.replace(' ', "").to_lowercase());
+        [&self.user_base, &self.group_base].iter().any(|base| !base.is_empty() && plain(dn).ends_with(&plain(base)))
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 #[error("the LDAP directory failed: {0}")]
 pub struct DirectoryError(String);
@@ -61,6 +80,7 @@ struct Shared {
     context: Context,
     metadata: MetadataClient,
     key: KeyRing,
+    servers: Servers,
     /// Strangers can ask for sign-ins, so these have places of their own.
     sign_ins: Semaphore,
     other_calls: Semaphore,
@@ -68,8 +88,7 @@ struct Shared {
 }
 
 struct KeptUser {
-    /// The distinguished names of the user and its groups. Empty if the user is gone.
-    entries: Vec<String>,
+    entries: Memberships,
     confirmed: Instant,
     next_check: Instant,
 }
@@ -78,6 +97,7 @@ impl Directory {
     pub(crate) fn new(context: Context, metadata: MetadataClient, key: &ClusterKey) -> Self {
         let (sign_ins, other_calls) = (Semaphore::new(LDAP_CALLS_MAX), Semaphore::new(LDAP_CALLS_MAX));
         Self(Arc::new(Shared {
+            servers: Servers::new(context.clone()),
             context,
             metadata,
             key: key.wrapping("ldap"),
@@ -100,7 +120,7 @@ impl Directory {
         }
     }
 
-    /// Encrypts the password for searches. It opens only together with the URL and the name in `settings`.
+    /// Encrypts the password for searches. It opens only together with the URLs and the name in `settings`.
     pub fn wrap_password(&self, settings: &DirectorySettings, password: &str) -> Bytes {
         self.0.key.wrap(&password_context(settings), self.0.context.entropy.bytes(), password.as_bytes())
     }
@@ -112,23 +132,39 @@ impl Directory {
         settings: &DirectorySettings,
         inquiry: Inquiry<'_>,
     ) -> Result<Option<Entry>, DirectoryError> {
-        let password = self.0.key.unwrap(&password_context(settings), &settings.wrapped_password);
-        let password = password.map_err(|error| DirectoryError(error.to_string()))?;
+        let password = self.password(settings)?;
+        let call = Call { settings, password: &password, inquiry, password_check: Semaphore::new(1) };
         let places = if matches!(inquiry, Inquiry::SignIn { .. }) { &self.0.sign_ins } else { &self.0.other_calls };
-        let call = async {
+        let answer = async {
             let _place = places.acquire().await;
-            Box::pin(connection::ask(settings, &String::from_utf8_lossy(&password), inquiry)).await
+            self.0.servers.ask(&call).await
         };
-        let answer = self.0.context.clock.within(LDAP_WAIT_MAX, call).await;
+        let answer = self.0.context.clock.within(LDAP_WAIT_MAX, answer).await;
         answer.map_err(|_| DirectoryError(format!("no answer within {LDAP_WAIT_MAX:?}")))?
     }
 
-    /// Returns the distinguished names of a user and of its groups. Empty if the user has left the directory.
+    /// Checks that the server `url` takes the password and shows the base of the users, within its head start.
+    #[boxed]
+    pub async fn probe(&self, settings: &DirectorySettings, url: &str) -> Result<(), DirectoryError> {
+        let password = self.password(settings)?;
+        let inquiry = Inquiry::Name(&settings.user_base);
+        let call = Call { settings, password: &password, inquiry, password_check: Semaphore::new(1) };
+        let answer = self.0.context.clock.within(LDAP_SERVER_WAIT, self.0.servers.ask_only(&call, url)).await;
+        let found = answer.map_err(|_| DirectoryError(format!("no answer within {LDAP_SERVER_WAIT:?}")))??;
+        found.map(drop).ok_or_else(|| DirectoryError("it lacks the base of the users".to_owned()))
+    }
+
+    fn password(&self, settings: &DirectorySettings) -> Result<Zeroizing<String>, DirectoryError> {
+        let password = self.0.key.unwrap(&password_context(settings), &settings.wrapped_password);
+        let password = password.map_err(|error| DirectoryError(error.to_string()))?;
+        Ok(Zeroizing::new(String::from_utf8_lossy(&password).into_owned()))
+    }
+
     pub(crate) async fn entries_of(
         &self,
         settings: DirectorySettings,
         user: &DirectorySource,
-    ) -> Result<Vec<String>, DirectoryError> {
+    ) -> Result<Memberships, DirectoryError> {
         let now = self.0.context.clock.now();
         if let Some(kept) = self.0.users.lock().get_mut(user).filter(|kept| now < kept.confirmed + LDAP_STALE_MAX) {
             if now >= kept.next_check {
@@ -142,17 +178,17 @@ impl Directory {
         self.check(&settings, user).await
     }
 
-    async fn check(&self, settings: &DirectorySettings, user: &DirectorySource) -> Result<Vec<String>, DirectoryError> {
+    async fn check(&self, settings: &DirectorySettings, user: &DirectorySource) -> Result<Memberships, DirectoryError> {
         let found = self.ask(settings, Inquiry::User(&user.user_name)).await;
         let found =
             found.inspect_err(|error| tracing::warn!(%error, "the groups of an LDAP user cannot be checked"))?;
-        let entries = found.filter(|entry| entry.dn == user.dn).map(|entry| entry.names()).unwrap_or_default();
+        let entries = found.filter(|entry| entry.dn == user.dn).map(|entry| entry.memberships()).unwrap_or_default();
         self.keep(settings, user, entries.clone());
         Ok(entries)
     }
 
     /// Remembers the entries that the directory has just named for a user. Returns whether they replace others.
-    pub fn keep(&self, settings: &DirectorySettings, user: &DirectorySource, entries: Vec<String>) -> bool {
+    pub fn keep(&self, settings: &DirectorySettings, user: &DirectorySource, entries: Memberships) -> bool {
         let (mut users, confirmed) = (self.0.users.lock(), self.0.context.clock.now());
         if users.len() >= LDAP_USERS_KEPT_MAX && !users.contains_key(user) {
             users.clear();
