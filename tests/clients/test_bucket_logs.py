@@ -1,7 +1,9 @@
 """Access logs and journals of buckets. test_access_log.py is about the gateway's own log in JSON."""
 
+import io
 import json
 import re
+import tarfile
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import unquote, urlsplit
 
@@ -49,6 +51,15 @@ def enable(s3, source, target, **more):
     wanted = {"TargetBucket": target, "TargetPrefix": "log/"} | more
     s3.put_bucket_logging(Bucket=source, BucketLoggingStatus={"LoggingEnabled": wanted})
     return wanted
+
+
+def logged_in_new_target(store, source):
+    """Gives `source` an access log that only a flush delivers. Returns the target."""
+    s3, target = store.s3(), new_bucket_name()
+    s3.create_bucket(Bucket=target)
+    allow_logs(s3, target)
+    set_logging(store, source, target, HOURLY)
+    return target
 
 
 def written_keys(s3, target):
@@ -169,6 +180,29 @@ def test_a_visit_to_a_website_gets_one_line(server):
     [line] = lines_in(site.s3, target)
     assert (line.operation, line.key, line.status, line.host) == ("WEBSITE.GET.OBJECT", "a/page", "403", site.host)
     assert "GET /a/page?from=mail " in line.request
+
+
+def test_the_keys_of_an_archive_a_rename_and_a_website_have_lines(server):
+    site, archive = Site(server), io.BytesIO()
+    site.put("index.html")
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        tar.addfile(tarfile.TarInfo("file"))
+    target = logged_in_new_target(server, site.name)
+    site.s3.put_object(**site.at, Key="all.tar", Body=archive.getvalue(), Metadata={"snowball-auto-extract": "true"})
+    site.s3.rename_object(**site.at, Key="moved", RenameSource="file")
+    assert site.ask("/").status == site.ask("/index.html").status == 200
+    flush(server, site.name)
+    lines = lines_in(site.s3, target)
+    assert [f"{line.operation} {line.key} {line.status}" for line in lines] == [
+        "INDIRECT.PUT.OBJECT file 200",
+        "REST.PUT.OBJECT all.tar 200",
+        "INDIRECT.DELETE.OBJECT file 200",
+        "REST.PUT.RENAME moved 200",
+        "INDIRECT.GET.OBJECT index.html 200",
+        "WEBSITE.GET.OBJECT - 200",
+        "WEBSITE.GET.OBJECT index.html 200",
+    ]
+    assert (lines[0].request_id, lines[0].requester) == (lines[1].request_id, lines[1].requester)
 
 
 @pytest.mark.parametrize("is_versioned", [False, True], ids=["plain", "versioned"])

@@ -64,6 +64,14 @@ pub enum OperationLabel<'a> {
     PartCopySource,
     /// One key of DeleteObjects.
     BatchDelete,
+    /// The read of an object that the request's URL does not name, such as the target of a symlink.
+    IndirectGet,
+    /// Like `IndirectGet`, but only of the attributes.
+    IndirectHead,
+    /// The write of such an object, for example of a file in an archive.
+    IndirectPut,
+    /// The removal of a rename's source.
+    IndirectDelete,
     /// Lifecycle has removed a version.
     #[default]
     Expire,
@@ -134,6 +142,10 @@ impl Display for OperationLabel<'_> {
             Self::CopySource => "REST.COPY.OBJECT_GET",
             Self::PartCopySource => "REST.COPY.PART_GET",
             Self::BatchDelete => "BATCH.DELETE.OBJECT",
+            Self::IndirectGet => "INDIRECT.GET.OBJECT",
+            Self::IndirectHead => "INDIRECT.HEAD.OBJECT",
+            Self::IndirectPut => "INDIRECT.PUT.OBJECT",
+            Self::IndirectDelete => "INDIRECT.DELETE.OBJECT",
             Self::Expire => "S3.EXPIRE.OBJECT",
             Self::Mark => "S3.CREATE.DELETEMARKER",
             Self::Transition => "S3.TRANSITION.OBJECT",

@@ -28,10 +28,7 @@ use http_body::{Body, Frame, SizeHint};
 use crate::access_log::AccessLine;
 use crate::gateway::Gateway;
 use crate::metrics::InFlight;
-use crate::request::{BucketNotes, Caller, Notes, RequestId, named_bucket_and_key};
-
-/// The status in a bucket's access log for a request without an answer. Log analysers know this number from nginx.
-const CLIENT_HAS_LEFT: u16 = 499;
+use crate::request::{BucketNotes, CLIENT_HAS_LEFT, Caller, Notes, RequestId, named_bucket_and_key};
 
 /// Receives the caller as soon as authentication succeeds, so that the logs can name the caller of a request that
 /// fails later.

@@ -2,6 +2,10 @@
 //!
 //! A request is logged under the configuration with which it was authorised. So logging begins at every gateway as soon
 //! as PutBucketLogging has answered.
+//!
+//! # Invariants
+//! Every object that a request reads or changes gets a line in the log of its own bucket. The request's line covers the
+//! key in the URL. Any other object gets a [`StepLine`] with the same request id.
 
 use std::sync::Arc;
 
@@ -10,7 +14,7 @@ use cairn_http_server::entrance::Client;
 use cairn_model::buckets::Bucket;
 use cairn_s3::address::CopySource;
 use cairn_s3::auth::AuthScheme;
-use cairn_s3::{RequestHead, S3Error};
+use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use cairn_types::{ObjectKey, UnixMillis, VersionId};
 use http::header::{HOST, REFERER, USER_AGENT};
 use http::request::Parts;
@@ -18,6 +22,9 @@ use http::{HeaderValue, Method, Uri, Version};
 
 use super::{Exchange, Notes, RequestId, named_bucket_and_key};
 use crate::gateway::Gateway;
+
+/// The status in a bucket's access log for a request without an answer. Log analysers know this number from nginx.
+pub(crate) const CLIENT_HAS_LEFT: u16 = 499;
 
 /// The part of a request's [`Notes`] for the bucket's access log.
 #[derive(Default)]
@@ -118,8 +125,75 @@ impl LoggedHead {
     }
 }
 
+/// The line for one object of a request. It is written when it is dropped, so a client cannot avoid it by leaving.
+#[must_use = "without an outcome, the line says that the client has left"]
+pub(crate) struct StepLine<'a> {
+    exchange: &'a Exchange,
+    bucket: Arc<Bucket>,
+    operation: OperationLabel<'static>,
+    key: ObjectKey,
+    version_id: Option<VersionId>,
+    /// The size of the object, if it is known.
+    outcome: Option<Result<Option<u64>, S3ErrorCode>>,
+}
+
+impl StepLine<'_> {
+    pub(crate) fn of_version(mut self, version_id: Option<VersionId>) -> Self {
+        self.version_id = version_id;
+        self
+    }
+
+    /// Writes the line. `bucket` is passed again, because the step may have reloaded it.
+    pub(crate) fn end(mut self, bucket: &Arc<Bucket>, size: Result<Option<u64>, &S3Error>) {
+        self.bucket = Arc::clone(bucket);
+        self.outcome = Some(size.map_err(|error| error.code));
+    }
+}
+
+impl Drop for StepLine<'_> {
+    fn drop(&mut self) {
+        if self.bucket.access_logging().is_none() {
+            return;
+        }
+        let status = match self.outcome {
+            None => CLIENT_HAS_LEFT,
+            Some(Ok(_)) => 200,
+            Some(Err(code)) => code.status().as_u16(),
+        };
+        let head = LoggedHead::of(self.exchange);
+        let record = AccessRecord {
+            operation: self.operation,
+            key: self.key.as_str(),
+            version_id: self.version_id.take(),
+            status: Some(status),
+            error: self.outcome.and_then(Result::err),
+            object_size: self.outcome.and_then(Result::ok).flatten(),
+            ..head.step_record(self.exchange)
+        };
+        self.exchange.gateway.bucket_logs().record(&self.bucket, &record);
+    }
+}
+
 impl Exchange {
-    /// Notes a lookup. The first bucket of a request is its own, and another one is the source of a copy.
+    pub(crate) fn begin_line(
+        &self,
+        bucket: &Arc<Bucket>,
+        operation: OperationLabel<'static>,
+        key: &ObjectKey,
+    ) -> StepLine<'_> {
+        let bucket = Arc::clone(bucket);
+        StepLine { exchange: self, bucket, operation, key: key.clone(), version_id: None, outcome: None }
+    }
+
+    /// Returns whether a read of `key` has a line already: that of the request, or that of a copy's source.
+    pub(crate) fn has_line_for_read(&self, key: &ObjectKey) -> bool {
+        let is_named =
+            |notes: &Notes| notes.bucket_log.lock().head.as_ref().is_some_and(|head| head.key.as_ref() == Some(key));
+        matches!(self.operation, "CopyObject" | "UploadPartCopy") || Notes::of(&self.facts.parts).is_some_and(is_named)
+    }
+
+    /// Notes a lookup. The first bucket of a request is its own, and another one is the source of a copy or the
+    /// target of `sys/saveas`.
     pub(crate) fn note_bucket(&self, found: &Arc<Bucket>) {
         self.note(|notes| {
             let is_same = |own: &Arc<Bucket>| {
@@ -141,20 +215,10 @@ impl Exchange {
 
     /// Writes the line for the source of a copy. `found` has the size of the source.
     pub(crate) fn log_copy_source(&self, bucket: &Arc<Bucket>, source: &CopySource, found: Result<u64, &S3Error>) {
-        if bucket.access_logging().is_none() {
-            return;
-        }
-        let (head, is_part) = (LoggedHead::of(self), self.operation == "UploadPartCopy");
-        let record = AccessRecord {
-            operation: if is_part { OperationLabel::PartCopySource } else { OperationLabel::CopySource },
-            key: source.key.as_str(),
-            version_id: source.version_id.clone(),
-            status: Some(found.err().map_or(200, |error| error.code.status().as_u16())),
-            error: found.err().map(|error| error.code),
-            object_size: found.ok(),
-            ..head.step_record(self)
-        };
-        self.gateway.bucket_logs().record(bucket, &record);
+        let is_part = self.operation == "UploadPartCopy";
+        let operation = if is_part { OperationLabel::PartCopySource } else { OperationLabel::CopySource };
+        let line = self.begin_line(bucket, operation, &source.key).of_version(source.version_id.clone());
+        line.end(bucket, found.map(Some));
     }
 
     pub(crate) fn note_object_size(&self, bytes: u64) {

@@ -13,11 +13,13 @@ import pytest
 
 from conftest import new_bucket_name
 from harness.accounts import new_account
+from harness.bucket_logs import flush, lines_in
 from harness.kept_data import FOLDER, restore
 from harness.oss_clients import SIGNATURES, oss_bucket, oss_refused, oss_v2
 from harness.pictures import b64, logo, opened, saved, scene
 from harness.raw_http import connect, send
 from harness.signing import plain
+from test_bucket_logs import logged_in_new_target
 from test_identity_regions import finish_upgrade
 from test_website import Site, with_website_port
 
@@ -300,3 +302,26 @@ def test_a_caller_does_not_wait_behind_the_backlog_of_another(own_server):
     for client in clients:
         client.close()
     assert status == 200 and len(answered) < len(clients) / 2
+
+
+def test_a_saved_picture_a_watermark_and_a_symlinks_target_have_lines_in_their_access_log(store, s3, bucket, oss):
+    stranger = oss_bucket(store, new_bucket_name(), new_account(store))
+    unlogged = oss_bucket(store, new_bucket_name())
+    for source in (stranger, unlogged):
+        source.create_bucket()
+        source.put_object("photo", PHOTO)
+    oss.put_object("logo", saved(logo(), "png"))
+    oss.put_symlink("saved", "link")
+    target = logged_in_new_target(store, bucket)
+    unlogged.process_object("photo", SMALL + save_as("saved", bucket))
+    with oss_refused(403, "AccessDenied"):
+        stranger.process_object("photo", SMALL + save_as("saved", bucket))
+    oss.get_object("link", process=MARKED).read()
+    flush(store, bucket)
+    assert [f"{line.operation} {line.key} {line.status}" for line in lines_in(s3, target)] == [
+        "INDIRECT.PUT.OBJECT saved 200",
+        "INDIRECT.PUT.OBJECT saved 403",
+        "INDIRECT.GET.OBJECT saved 200",
+        "INDIRECT.GET.OBJECT logo 200",
+        "REST.GET.OBJECT link 200",
+    ]

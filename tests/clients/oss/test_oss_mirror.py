@@ -18,12 +18,15 @@ from requests.exceptions import ChunkedEncodingError
 
 from conftest import new_bucket_name
 from harness.accounts import admin_cli
+from harness.bucket_logs import flush, lines_in
+from harness.errors import refused
 from harness.identity import Tenant, allow, deny
 from harness.lifecycle import set_rules, set_versioning, walk
 from harness.oss_clients import SIGNATURES, crc64, oss_bucket, oss_refused
 from harness.oss_sites import OssSite, SiteServer, WebOrigin, rule
 from harness.tiers import counter, wait_until_disks_are_empty
 from harness.waiting import wait_until
+from test_bucket_logs import logged_in_new_target
 from test_failover import prepare
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
@@ -357,3 +360,16 @@ def test_a_late_replica_outranks_the_copy_of_a_mirror(server, site, origin):
         lambda: version in [one.versionid for one in site.oss.list_object_versions().versions], "the replica arrives"
     )
     assert read(site, "a") == b"new"
+
+
+def test_an_audit_through_s3_sees_the_origin_and_its_copies(server, site, origin):
+    origin.put("page")
+    mirror(site.oss, origin.url)
+    target = logged_in_new_target(server, site.name)
+    read(site, "page")
+    flush(server, site.name)
+    lines = [(line.operation, line.key) for line in lines_in(site.s3, target)]
+    assert lines == [("INDIRECT.PUT.OBJECT", "page"), ("REST.GET.OBJECT", "page")]
+    with refused(409, "NotExpressible") as caught:
+        site.s3.get_bucket_website(**site.at)
+    assert origin.url in str(caught.value)

@@ -130,11 +130,10 @@ impl AuthorisedBucket<WhenFound> {
         version_id: Option<VersionId>,
         body: BodyRange,
     ) -> Result<Admitted, S3Error> {
-        let found = self.open_and_check(key, version_id.clone(), body.clone()).await;
+        let found = self.open_and_check(key, version_id.clone(), body.clone()).await?;
         if self.bucket.access_logging().is_some() && !self.exchange.has_line_for_read(key) {
-            self.log_read(key, version_id, &body, found.as_ref());
+            self.log_read(key, version_id, &body, Ok(&found));
         }
-        let found = found?;
         match found.version().meta.symlink_target.clone() {
             Some(target) if symlinks == Symlinks::Follow => self.follow(Box::new(found), target, body).await,
             Some(_) | None => Ok(Admitted { found, link: None }),
