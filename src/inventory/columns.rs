@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cairn_catalog::query::WalkedVersion;
 use cairn_catalog::rows::EncryptionMode;
-use cairn_model::buckets::{Bucket, subject_of};
+use cairn_model::buckets::{Bucket, inherited_grants, subject_of};
 use cairn_policy::Acl;
 use cairn_replication::rules::shown_replication;
 use cairn_s3::inventory::{IncludedVersions, InventoryConfiguration, OptionalField};
@@ -155,7 +155,11 @@ impl<'a> Row<'a> {
     fn acl(self) -> String {
         const VERSION: &str = "2022-11-10";
         let stored = self.version.row.meta.acl.clone().filter(|_| self.bucket.access.ownership.has_acls());
-        let json = match stored.map_or_else(|| Ok(Acl::private(self.owner())), Acl::decode) {
+        let implied = || {
+            let inherited = inherited_grants(&self.bucket.access, &self.version.row);
+            Ok(inherited.unwrap_or_else(|| Acl::private(self.owner())))
+        };
+        let json = match stored.map_or_else(implied, Acl::decode) {
             Ok(acl) => {
                 let grants: Vec<_> = acl.grants.iter().map(grant_json).collect();
                 json!({"version": VERSION, "status": "AVAILABLE", "grants": grants})

@@ -22,7 +22,7 @@ pub enum Access {
 }
 
 /// Sets the anonymous access to `path`, which is `BUCKET` or `BUCKET/PREFIX`. Keeps the statements about other prefixes
-/// and other principals. Returns whether the new policy has any statement that allows anonymous access.
+/// and other principals. Returns whether the new policy or the bucket's ACL allows any anonymous access.
 pub async fn set(client: &S3Client, path: &str, access: Access) -> Result<bool> {
     let mut all = stored_statements(client, path).await?;
     withdraw(&mut all, path);
@@ -33,17 +33,43 @@ pub async fn set(client: &S3Client, path: &str, access: Access) -> Result<bool> 
         policy_call(Method::PUT, path).body(json!({"Version": "2012-10-17", "Statement": all}).to_string())
     };
     client.send(call).await?;
-    Ok(all.iter().any(allows_anybody))
+    Ok(all.iter().any(allows_anybody) || has_public_acl(client, path).await)
 }
 
-/// Returns the level of access that [`set`] has given to a path. Returns `None` if the policy allows some anonymous
-/// access, but its statements for this path match none of the levels.
+/// Returns the level of access that [`set`] has given to a path. Returns `None` if anonymous clients have some access
+/// that no level describes.
 pub async fn get(client: &S3Client, path: &str) -> Result<Option<Access>> {
-    let stored = stored_statements(client, path).await?;
-    Ok(Access::value_variants().iter().copied().find(|access| match access {
-        Access::Private => !stored.iter().any(allows_anybody),
-        _ => statements(path, *access).iter().all(|statement| stored.contains(statement)),
-    }))
+    let level = level_of(&stored_statements(client, path).await?, path);
+    Ok(if level != Some(Access::Public) && has_public_acl(client, path).await { None } else { level })
+}
+
+fn level_of(stored: &[Value], path: &str) -> Option<Access> {
+    let public: Vec<_> = stored.iter().filter(|statement| allows_anybody(statement)).collect();
+    Access::value_variants().iter().copied().find(|access| {
+        let own = statements(path, *access);
+        match access {
+            Access::Private => public.is_empty(),
+            _ => own.iter().all(|one| stored.contains(one)) && !public.iter().any(|other| exceeds(other, &own, path)),
+        }
+    })
+}
+
+/// Returns whether `statement` may allow more on all objects of `path` than the statements of a level do.
+fn exceeds(statement: &Value, level: &[Value], path: &str) -> bool {
+    let objects = Scope::of(path).objects;
+    let covers = |resource: &Value| {
+        // `None` stands for `NotResource`.
+        resource.as_str().is_none_or(|name| name.split_once('*').is_some_and(|(start, _)| objects.starts_with(start)))
+    };
+    let allowed: Vec<_> = level.iter().flat_map(|own| list(&own["Action"])).collect();
+    list(&statement["Resource"]).iter().any(covers)
+        && list(&statement["Action"]).iter().any(|action| !allowed.contains(action))
+}
+
+/// Returns whether the bucket's ACL names the group of all users. A caller who cannot read the ACL gets `false`.
+async fn has_public_acl(client: &S3Client, path: &str) -> bool {
+    let acl = client.text(Call::new(Method::GET, bucket_and_key(path).0).query("acl", "")).await;
+    acl.is_ok_and(|document| document.contains("groups/global/AllUsers"))
 }
 
 pub fn policy_call(method: Method, path: &str) -> Call {
@@ -119,7 +145,9 @@ fn withdraw(statements: &mut Vec<Value>, path: &str) {
 
 fn allows_anybody(statement: &Value) -> bool {
     let principal = &statement["Principal"];
-    statement["Effect"] == "Allow" && (principal == "*" || list(&principal["AWS"]).contains(&json!("*")))
+    // A RAM policy has a plain list of principals.
+    let names_all = [principal, &principal["AWS"]].into_iter().any(|named| list(named).contains(&json!("*")));
+    statement["Effect"] == "Allow" && (names_all || !statement["NotPrincipal"].is_null())
 }
 
 /// Returns the items of a list. A policy may leave out the brackets around a single item.

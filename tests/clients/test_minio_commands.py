@@ -223,6 +223,15 @@ def test_anonymous_access_is_set_for_each_prefix_and_other_statements_stay(sh, b
     assert json.loads(boto.get_bucket_policy(Bucket="open")["Policy"])["Statement"] == [deny]
 
 
+def test_anonymous_get_names_no_level_that_is_more_closed_than_the_policy(sh, boto):
+    sh("mc mb s/levels; mc anonymous set download s/levels/css")
+    assert "`download`" in sh("mc anonymous get s/levels/css")
+    assert "`custom`" in sh("mc anonymous set upload s/levels; mc anonymous get s/levels/css")
+    in_ram = {"Effect": "Allow", "Principal": ["*"], "Action": ["oss:GetObject"], "Resource": ["acs:oss:*:*:levels/*"]}
+    boto.put_bucket_policy(Bucket="levels", Policy=json.dumps({"Version": "1", "Statement": [in_ram]}))
+    assert "`custom`" in sh("mc anonymous get s/levels")
+
+
 def test_cp_copies_a_folder_or_its_content_and_rm_spares_similar_names(sh, boto):
     sh("mc mb s/copies; mc cp -r tree s/copies; mc cp --recursive tree/ s/copies/tree2; mc cp -r s/copies/tree back")
     sh("diff -r tree back/tree")

@@ -154,10 +154,10 @@ impl Anonymous {
 
 async fn set_access(aliases: &Aliases, target: &str, access: Access) -> Result<()> {
     let remote = aliases.in_bucket(target)?;
-    // `set` returns whether other statements in the policy allow anonymous access.
+    // `set` returns whether the ACL or other statements in the policy allow anonymous access.
     if anonymous::set(&remote.client, &remote.path, access).await? && access == Access::Private {
         report::remark(format_args!(
-            "other statements in the policy of `{}` still allow anonymous access",
+            "the ACL or other statements in the policy of `{}` still allow anonymous access",
             remote.bucket()
         ));
         return report::silent_success(json!({"operation": "set", "bucket": target, "permission": "custom"}));

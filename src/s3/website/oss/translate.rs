@@ -33,7 +33,11 @@ impl GetBucketConfiguration {
             (false, Dialect::S3) => Ok(ROOT.parse(stored)?),
             (true, Dialect::Oss) => Ok(STORED.parse(stored)?),
             (false, Dialect::Oss) => to_oss(ROOT.parse(stored)?).map_err(|Lacking(part)| only_in_s3(part)),
-            (true, Dialect::S3) => to_s3(STORED.parse(stored)?).map_err(|Lacking(part)| only_in_oss(part)),
+            (true, Dialect::S3) => {
+                let root = STORED.parse(stored)?;
+                refuse_mirrors(&root)?;
+                to_s3(root).map_err(|Lacking(part)| only_in_oss(part))
+            }
         };
         Ok(Element { name: SENT_ROOT, ..root? }.to_xml())
     }
@@ -82,6 +86,17 @@ fn rule_to_oss(rule: &mut Element, number: u32) -> Result<(), Lacking> {
     Ok(())
 }
 
+/// Names the origins of all mirror rules before any other part, because these servers supply objects of the bucket.
+fn refuse_mirrors(root: &Element) -> Result<(), S3Error> {
+    let rules = root.child("RoutingRules").into_iter().flat_map(|rules| &rules.children);
+    let mirrors = rules.filter(|rule| rule.text_at(&["Redirect", "RedirectType"]) == Some("Mirror"));
+    let origins: Vec<_> = mirrors.filter_map(|rule| rule.text_at(&["Redirect", "MirrorURL"])).collect();
+    if origins.is_empty() {
+        return Ok(());
+    }
+    Err(only_in_oss(&format!("a Mirror rule, which stores objects from {}", origins.join(" and "))))
+}
+
 fn to_s3(mut root: Element) -> Result<Element, Lacking> {
     refuse_if(root.text_at(&["IndexDocument", "Suffix"]).is_none_or(str::is_empty), "no IndexDocument")?;
     refuse_if(root.text_at(&["IndexDocument", "SupportSubDir"]) == Some("false"), "SupportSubDir false")?;
@@ -114,7 +129,7 @@ fn rule_to_s3(rule: &mut Element) -> Result<(), Lacking> {
 }
 
 fn redirect_to_s3(redirect: &mut Element) -> Result<(), Lacking> {
-    refuse_if(redirect.nonempty("RedirectType") != Some("External"), "a Mirror, Internal or AliCDN rule")?;
+    refuse_if(redirect.nonempty("RedirectType") != Some("External"), "an Internal or AliCDN rule")?;
     refuse_if(redirect.boolean("PassQueryString") == Some(false), "PassQueryString false")?;
     refuse_if(redirect.nonempty("ReplaceKeyWith").is_some_and(|key| key.contains(KEY_VARIABLE)), KEY_VARIABLE)?;
     let prefix = new_prefix(redirect).map(str::to_owned);
