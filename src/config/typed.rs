@@ -9,7 +9,7 @@ use anyhow::{Result, bail};
 use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{RootPairSource, Secret};
 use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
-use cairn_gateway::{ClientLimits, ImageSettings};
+use cairn_gateway::{AclSharing, ClientLimits, ImageSettings};
 use cairn_http_client::OutboundAllow;
 use cairn_http_server::entrance::{ProxyReport, TrustedProxies};
 use cairn_metadata::MetadataCopies;
@@ -71,6 +71,7 @@ pub struct S3Settings {
     pub sigv2_url_lifetime_max: Option<Duration>,
     /// Whether a request may name a region other than the cluster's.
     pub any_region: bool,
+    pub acl_sharing: AclSharing,
     /// Patterns of the origins that may use buckets without CORS rules.
     pub cors_origins: Vec<String>,
     /// `None` if image processing is switched off. The font is read from `image_font` at the start.
@@ -406,6 +407,7 @@ impl<'a> Reader<'a> {
         let virtual_style = self.required("virtual-style", value::boolean);
         let allow_sigv2 = self.required("allow-sigv2", value::boolean);
         let any_region = self.required("any-region", value::boolean);
+        let acl_sharing = self.required("acl-sharing", value::boolean);
         let data_path = self.data_path();
         let insecure_sse_c = self.required("insecure-sse-c", insecure_sse_c);
         let (limits, collector) = (self.client_limits(), self.collector("collect-rate"));
@@ -448,6 +450,7 @@ impl<'a> Reader<'a> {
             allow_sigv2: allow_sigv2?,
             sigv2_url_lifetime_max: sigv2_url_lifetime_max?,
             any_region: any_region?,
+            acl_sharing: if acl_sharing? { AclSharing::On } else { AclSharing::Off },
             cors_origins: self.resolved.list("cors-origins").to_vec(),
             images: self.images(),
             image_font: self.resolved.one("image-font").map(PathBuf::from),

@@ -53,4 +53,4 @@ pub use access_log::AccessLog;
 pub use gateway::{Gateway, Port};
 pub use images::ImageSettings;
 pub use pipeline::{ConsolePort, MinioPage, MinioPages, Visit};
-pub use settings::{ClientLimits, GatewaySettings, GatewaySettingsError};
+pub use settings::{AclSharing, ClientLimits, GatewaySettings, GatewaySettingsError};

@@ -27,8 +27,16 @@ pub struct GatewaySettings {
     pub(crate) limits: ClientLimits,
     pub(crate) images: Option<ImageSettings>,
     pub(crate) insecure_sse_c: InsecureSseC,
+    pub(crate) acl_sharing: AclSharing,
     pub(crate) entrance: Entrance,
     pub(crate) access_log: Option<Arc<dyn AccessLog>>,
+}
+
+/// Whether a request may set an ACL that gives others access.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum AclSharing {
+    On,
+    Off,
 }
 
 /// Limits on the time and the memory that clients may use. `docs/reference/settings.md` explains each value.
@@ -98,6 +106,7 @@ impl GatewaySettings {
             limits: ClientLimits::default(),
             images: None,
             insecure_sse_c: InsecureSseC::default(),
+            acl_sharing: AclSharing::On,
             entrance: Entrance::default(),
             access_log: None,
         })
@@ -156,6 +165,12 @@ impl GatewaySettings {
     #[must_use]
     pub fn with_insecure_sse_c(mut self, insecure_sse_c: InsecureSseC) -> Self {
         self.insecure_sse_c = insecure_sse_c;
+        self
+    }
+
+    #[must_use]
+    pub fn with_acl_sharing(mut self, acl_sharing: AclSharing) -> Self {
+        self.acl_sharing = acl_sharing;
         self
     }
 

@@ -426,6 +426,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_sigv2_url_lifetime_max(settings.sigv2_url_lifetime_max)
         .with_regions(if settings.any_region { Regions::Any } else { Regions::Own })
         .with_default_origins(DefaultOrigins::new(settings.cors_origins.clone()))
+        .with_acl_sharing(settings.acl_sharing)
         .with_insecure_sse_c(settings.insecure_sse_c)
         .with_limits(settings.limits)
         .with_connections_max(super::descriptors::fitting_connections(settings.connections_max))?;

@@ -5,10 +5,14 @@ import os
 from contextlib import contextmanager
 
 import pytest
+import urllib3
 from botocore.exceptions import ClientError
 
+from harness.accounts import Keys
 from harness.console_http import Visitor
 from harness.deployment import Deployment
+from harness.errors import refused
+from harness.identity import allow, policy
 from harness.processes import Daemon, cairn_binary, clean_environment, free_port, http_status, run, wait_ready
 from harness.raw_http import send
 from harness.signing import plain
@@ -371,3 +375,56 @@ def test_the_console_can_insist_on_tls_and_a_server_url_with_a_path_is_ignored(l
 def test_minio_browser_turns_the_console_off(links):
     with console_of_dropin(links, "no-console", MINIO_BROWSER="off") as (_, visitor):
         assert not http_status(visitor.url)
+
+
+EVERYBODY = "http://acs.amazonaws.com/groups/global/AllUsers"
+
+
+def test_a_public_acl_of_a_new_object_or_bucket_is_ignored_and_needs_no_right(default):
+    root, iam, at = default.s3(), default.client("iam"), {"Bucket": "ignored"}
+    root.create_bucket(**at, ACL="public-read")
+    iam.create_user(UserName="app")
+    rights = policy(allow(["s3:PutObject", "s3:GetObject"], "arn:aws:s3:::ignored/*"))
+    iam.put_user_policy(UserName="app", PolicyName="files", PolicyDocument=rights)
+    key = iam.create_access_key(UserName="app")["AccessKey"]
+    for s3 in (root, Keys(key["AccessKeyId"], key["SecretAccessKey"]).client(default)):
+        s3.put_object(**at, Key="put", ACL="public-read")
+        s3.put_object(**at, Key="grant", GrantRead=f'uri="{EVERYBODY}",id=nobody')
+        s3.copy_object(**at, Key="copy", CopySource="ignored/put", ACL="public-read")
+        upload = {
+            "Key": "parts",
+            "UploadId": s3.create_multipart_upload(**at, Key="parts", ACL="public-read")["UploadId"],
+        }
+        part = {"PartNumber": 1, "ETag": s3.upload_part(**at, **upload, PartNumber=1, Body=b"x")["ETag"]}
+        s3.complete_multipart_upload(**at, **upload, MultipartUpload={"Parts": [part]})
+        form = s3.generate_presigned_post("ignored", "form", {"acl": "public-read"}, [{"acl": "public-read"}])
+        assert urllib3.request("POST", form["url"], fields={**form["fields"], "file": ("f", b"x")}).status == 204
+        for name in ("", "put", "grant", "copy", "parts", "form"):
+            assert http_status(f"{default.endpoint}/ignored/{name}") == 403, name
+
+
+def test_a_change_to_a_public_acl_fails_or_is_ignored_as_on_minio(default):
+    s3, at = default.s3(), {"Bucket": "site", "Key": "changed"}
+    s3.put_object(**at)
+    with refused(501, "NotImplemented"):
+        s3.put_bucket_acl(Bucket="site", ACL="public-read")
+    shown = s3.get_object_acl(**at)
+    public = [{"Grantee": {"Type": "Group", "URI": EVERYBODY}, "Permission": "READ"}]
+    first = {"Owner": shown["Owner"], "Grants": public + shown["Grants"]}
+    for acl in ({"ACL": "public-read"}, {"GrantRead": f"uri={EVERYBODY}"}, {"AccessControlPolicy": first}):
+        with refused(501, "NotImplemented"):
+            s3.put_object_acl(**at, **acl)
+    s3.put_object_acl(**at, AccessControlPolicy={**first, "Grants": shown["Grants"] + public})
+    assert http_status(f"{default.endpoint}/site/changed") == http_status(f"{default.endpoint}/site") == 403
+
+
+def test_switching_acls_on_or_off_changes_only_later_requests(links):
+    def public_keys_after(key, **variables):
+        with dropin(links, "switched", **variables) as store:
+            store.s3().put_object(Bucket="site", Key=key, ACL="public-read")
+            return [name for name in ("off", "on", "again") if http_status(f"{store.endpoint}/site/{name}") == 200]
+
+    assert public_keys_after("off") == []
+    assert "CAIRN_ACL_SHARING=true" in (links / "switched.log").read_text()
+    assert public_keys_after("on", CAIRN_ACL_SHARING="true") == ["on"]
+    assert public_keys_after("again") == ["on"]

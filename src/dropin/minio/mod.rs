@@ -126,6 +126,7 @@ impl Minio {
         let file = std::env::var_os("CAIRN_CONFIG").map(PathBuf::from);
         let mut resolved = cairn_config::resolve(Role::Server, flags, file.as_deref())?;
         // MinIO's defaults, which show in no compose file.
+        resolved.replace_default("acl-sharing", "false");
         resolved.replace_default("allow-sigv2", "true");
         resolved.replace_default("insecure-console", "true");
         resolved.replace_default("cors-origins", "*");
