@@ -17,6 +17,7 @@ from harness.fingerprint import keys_of
 from harness.inventory import all_fields, allow_reports, checksum_keys, listed_versions, put_inventory, wait_for_report
 from harness.kept_data import FOLDER, restore
 from harness.keys import AWKWARD_KEYS
+from harness.oss_clients import oss_bucket
 from harness.places import CHECKOUT
 from harness.processes import run
 from harness.raw_http import send
@@ -311,3 +312,16 @@ def test_inventories_wait_for_the_end_of_an_upgrade(own_server):
     with refused(501, "NotImplemented"):
         s3.delete_bucket_inventory_configuration(Bucket=bucket, Id="all")
     assert "InventoryConfigurationList" not in s3.list_bucket_inventory_configurations(Bucket=bucket)
+
+
+def test_a_report_shows_the_grant_that_an_object_inherits_from_an_acl_of_oss(server):
+    s3 = server.s3()
+    source, reports = new_bucket(s3), new_bucket(s3)
+    s3.put_object(Bucket=source, Key="open")
+    oss_bucket(server, source).put_bucket_acl("public-read")
+    allow_reports(s3, reports, source)
+    put_inventory(s3, source, "acls", reports, OptionalFields=["ObjectAccessControlList"])
+    walk(server)
+    [row] = wait_for_report(s3, reports, f"{source}/acls").rows()
+    grants = json.loads(base64.b64decode(row["ObjectAccessControlList"]))["grants"]
+    assert [grant["permission"] for grant in grants if grant["type"] == "Group"] == ["READ"]
