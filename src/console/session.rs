@@ -39,10 +39,12 @@ impl Session {
         Ok(Self { identity, access_key, sealed })
     }
 
-    /// Seals `token` with a life of `seconds`, or until its access key expires.
+    /// Seals `token` with a life of `seconds`, or until its access key expires. A sign-in also ends with the longest
+    /// session of its role.
     pub(crate) async fn issue(call: &Call, of: &Identity, token: Token, seconds: u64) -> Result<Self, Failure> {
         let end = UnixMillis((call.model().context().clock.wall().seconds() + seconds) * 1_000);
-        let expires = of.key_expires().map_or(end, |expires| expires.min(end));
+        let role_end = of.role_session_end().filter(|_| token.is_sign_in);
+        let expires = of.key_expires().into_iter().chain(role_end).fold(end, UnixMillis::min);
         let credentials = call.model().identities().issue(&Token { expires, ..token })?;
         Self::open(call, credentials.pair.access_key, credentials.token).await
     }

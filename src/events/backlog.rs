@@ -39,6 +39,9 @@ pub struct EventBacklog {
     pub bucket_deleted: bool,
     /// Whether the target is removed, or closed to the bucket's account.
     pub drops_events: bool,
+    /// Whether the events wait because the bucket's account is disabled.
+    #[serde(default)]
+    pub paused: bool,
     /// Also counts the changes that no rule selects.
     pub waiting_changes: u64,
     pub oldest_change: Option<String>,
@@ -101,6 +104,7 @@ impl Perform for ShowBacklogs {
                 target: shown_name(&row.name).to_owned(),
                 bucket_deleted: source.is_deleted(),
                 drops_events: target::find(&by.model, &row.name, &source.owner).await?.is_none(),
+                paused: by.model.is_paused(&source.owner).await,
                 bucket: source.full_name(),
                 waiting_changes: reader.lag.changes,
                 oldest_change: reader.lag.oldest.map(|time| time.to_string()),

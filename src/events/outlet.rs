@@ -15,7 +15,7 @@ use cairn_replication::replicator::{NotTaken, Outlet, Outlets};
 use cairn_runtime::Instant;
 use cairn_s3::notification::{DatedRule, Event, EventFilter};
 use cairn_targets::Message;
-use cairn_types::{BucketId, ConfigVersion};
+use cairn_types::{BucketId, CanonicalId, ConfigVersion};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 
@@ -138,6 +138,10 @@ impl Outlet for TargetOutlet {
     /// An account can name any number of URLs, so they form one group.
     fn group(&self) -> String {
         if self.name.starts_with(DIRECT) { format!("{DIRECT}{}", self.source.owner.digits) } else { self.name.clone() }
+    }
+
+    fn owner(&self) -> &CanonicalId {
+        &self.source.owner
     }
 
     fn config_version(&self) -> ConfigVersion {

@@ -7,8 +7,9 @@ use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::ReaderKind;
 use cairn_jobs::limits::PROBLEMS_PER_SOURCE_MAX;
 use cairn_jobs::{Inquiry, JobError, Problem, ProblemKind};
+use cairn_metadata::MetadataError;
 use cairn_model::Model;
-use cairn_types::UnixMillis;
+use cairn_types::{BucketId, ShardId, UnixMillis};
 
 use crate::limits::{HOLD_REPORTED_AFTER, LOSS_REPORTED_FOR};
 use crate::source::Source;
@@ -20,12 +21,12 @@ pub(crate) async fn find(model: &Model, inquiry: &Inquiry) -> Result<Vec<Problem
     }
     let mut readers = model.metadata().readers_of_kind(ReaderKind::Notification, None, inquiry.deadline).await?;
     readers.sort_by_key(|(_, reader)| Reverse(reader.lag.oldest.map(|oldest| inquiry.now.since(oldest))));
-    let mut troubles = Vec::new();
-    for judge in [of_loss, of_delay] {
-        let found = readers.iter().filter_map(|(_, reader)| Some((reader, judge(reader, inquiry.now)?)));
-        // Each bucket's name costs a query.
-        troubles.extend(found.take(PROBLEMS_PER_SOURCE_MAX));
-    }
+    let paused = paused_buckets(model, &readers).await?;
+    let losses = readers.iter().filter_map(|(_, reader)| Some((reader, of_loss(reader, inquiry.now)?)));
+    let running = readers.iter().filter(|(_, reader)| !paused.contains(&reader.bucket));
+    let delays = running.filter_map(|(_, reader)| Some((reader, of_delay(reader, inquiry.now)?)));
+    // Each bucket's name costs a query.
+    let troubles: Vec<_> = losses.take(PROBLEMS_PER_SOURCE_MAX).chain(delays.take(PROBLEMS_PER_SOURCE_MAX)).collect();
     let mut problems = Vec::new();
     let mut named = BTreeSet::new();
     for (reader, problem) in troubles {
@@ -39,6 +40,27 @@ pub(crate) async fn find(model: &Model, inquiry: &Inquiry) -> Result<Vec<Problem
     }
     problems.extend(inquiry.job_failures_except(&named));
     Ok(problems)
+}
+
+/// Returns the buckets whose events wait because their account is disabled.
+pub(crate) async fn paused_buckets(
+    model: &Model,
+    readers: &[(ShardId, ListedReader)],
+) -> Result<BTreeSet<BucketId>, MetadataError> {
+    let mut paused = BTreeSet::new();
+    for (_, reader) in readers {
+        if reader.lag.oldest.is_none() || paused.contains(&reader.bucket) {
+            continue;
+        }
+        // Only the reader of a deleted bucket still knows the owner.
+        let is_paused = if reader.row.last_rules.is_empty() {
+            model.replication().is_of_disabled_account(reader.bucket).await
+        } else {
+            model.is_paused(&Source::of_reader(model, reader).await?.owner).await
+        };
+        paused.extend(is_paused.then_some(reader.bucket));
+    }
+    Ok(paused)
 }
 
 fn of_loss(reader: &ListedReader, now: UnixMillis) -> Option<Problem> {

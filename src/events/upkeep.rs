@@ -22,6 +22,7 @@ use crate::deadline;
 use crate::limits::{
     GAUGES_FRESH_MAX, HOLD_REPORTED_AFTER, LOSS_REPORTED_FOR, ORPHANED_DIRECT_KEPT, ORPHANED_EVENTS_KEPT, UPKEEP_PAUSE,
 };
+use crate::problems::paused_buckets;
 use crate::rules::{add_readers, readers_for, set_document};
 use crate::source::Source;
 use crate::target::{self, DIRECT, shown_name};
@@ -76,6 +77,9 @@ impl Job for UpkeepJob {
     #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let mut readers = self.readers(None).await?;
+        // The events of a disabled account neither count as late nor grow too old.
+        let paused = paused_buckets(&self.model, &readers).await?;
+        readers.retain(|(_, reader)| !paused.contains(&reader.bucket));
         self.note_backlogs(&readers);
         readers.sort_by_key(|(_, reader)| reader.bucket);
         let buckets: Vec<&Readers> = readers.chunk_by(|(_, one), (_, other)| one.bucket == other.bucket).collect();

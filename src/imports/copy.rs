@@ -87,6 +87,7 @@ impl Importer {
         if !sides.rows.is_empty() {
             return Ok(true);
         }
+        self.require_right(key).await?;
         let beginning = match self.begin(&sides.entries[0]).await {
             Err(SourceError::Missing) => return Ok(false),
             beginning => beginning?,

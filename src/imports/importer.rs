@@ -10,16 +10,20 @@ use cairn_catalog::rows::VersioningMode;
 use cairn_metadata::Route;
 use cairn_model::Model;
 use cairn_model::buckets::{Bucket, Migration};
+use cairn_model::delivery::review_mirrored;
+use cairn_model::lasting::Lapse;
 use cairn_objects::limits::CATALOG_CALL_MAX;
 use cairn_remotes::BucketIdentity;
 use cairn_runtime::boxed;
 use cairn_sources::{Entry, ObjectHead, Source, SourceError};
+use cairn_types::planted::Bug;
 use cairn_types::{ObjectKey, RegionNumber};
 use futures::future::{join_all, try_join};
 
 use crate::error::ImportError;
 use crate::limits::{CLOCK_DOUBT_MILLIS, HEADS_AT_ONCE, KEY_ROWS_MAX};
 use crate::plan::{Clues, Fate, KeyPlan, KeySides, RowFate, Rules, has_content_of};
+use crate::through::MIRRORED;
 
 /// Imports into a bucket under one version of its configuration. Clones are cheap.
 #[derive(Clone)]
@@ -114,6 +118,18 @@ impl Importer {
             && head.size == entry.size
             && entry.version_id.as_ref().is_none_or(|id| *id == head.version_id);
         if is_same || !self.is_s3() { Ok(head) } else { Err(SourceError::Changed) }
+    }
+
+    /// Refuses a mirror rule's copy if the bucket's policy denies it now. An administrator has ordered all other
+    /// imports, so no policy is asked for them.
+    pub(crate) async fn require_right(&self, key: &ObjectKey) -> Result<(), ImportError> {
+        if self.migration.id != MIRRORED || Bug::MirrorIgnoresDeny.is_planted() {
+            return Ok(());
+        }
+        review_mirrored(&self.model, &self.bucket, key).await.map_err(|lapse| match lapse {
+            Lapse::Denied => ImportError::SetAside(lapse.to_string()),
+            Lapse::Paused | Lapse::TargetDisabled | Lapse::Failed(_) => ImportError::outage(&lapse),
+        })
     }
 
     pub(crate) fn is_s3(&self) -> bool {

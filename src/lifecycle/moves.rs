@@ -23,6 +23,7 @@ pub(crate) async fn take_turn(turns: &Turns<'_>, order: &MoveOrder) -> MoveRepor
     let mut report = MoveReport { next: order.from.clone(), ..MoveReport::default() };
     if let Err(interruption) = load_and_move(turns, order, &mut report).await {
         report.is_interrupted = true;
+        report.is_paused = matches!(interruption, Interruption::Paused);
         report.problem = turns.problem_of(order.bucket, interruption).await.or(report.problem);
     }
     report
@@ -34,6 +35,7 @@ async fn load_and_move(turns: &Turns<'_>, order: &MoveOrder, report: &mut MoveRe
     let pages = moves.ruled.version_pages(order.reasons.has_bytes_for_tiers.then(String::new).as_slice());
     let end = turns.clock().now() + TURN;
     while !report.next.is_end() && turns.clock().now() < end {
+        turns.require_enabled(&loaded.bucket).await?;
         let began = turns.clock().now();
         let page = pages.versions(&report.next).await?;
         let due = page.entries.iter().filter_map(|version| moves.due(version));

@@ -39,6 +39,8 @@ pub(crate) struct WalkReport {
     /// `None` if the place could not be read or stored.
     pub(crate) state: Option<WalkState>,
     pub(crate) is_interrupted: bool,
+    /// Whether the bucket's account is disabled.
+    pub(crate) is_paused: bool,
     pub(crate) problems: Vec<String>,
 }
 
@@ -67,6 +69,8 @@ pub(crate) struct MoveReport {
     pub(crate) next: VersionCursor,
     pub(crate) moved: usize,
     pub(crate) is_interrupted: bool,
+    /// Whether the bucket's account is disabled.
+    pub(crate) is_paused: bool,
     pub(crate) problem: Option<String>,
 }
 
@@ -158,6 +162,9 @@ impl Schedule {
     pub(crate) fn walked(&mut self, order: WalkOrder, report: WalkReport, now: UnixMillis) {
         self.walks.end(order.bucket);
         let Some(entry) = self.buckets.get_mut(&order.bucket) else { return };
+        if report.is_paused {
+            return entry.pause(order.request);
+        }
         entry.ordered = Some(order);
         entry.name = report.name.or_else(|| entry.name.take());
         entry.is_interrupted = report.is_interrupted;
@@ -177,6 +184,12 @@ impl Schedule {
     pub(crate) fn moved(&mut self, order: &MoveOrder, report: MoveReport, retry_at: UnixMillis) {
         let queue = self.moves.entry(order.class).or_default();
         queue.end(order.bucket);
+        if report.is_paused {
+            if let Some(entry) = self.buckets.get_mut(&order.bucket) {
+                entry.pause(order.request);
+            }
+            return;
+        }
         let round = self.buckets.get_mut(&order.bucket).and_then(|entry| entry.rounds.get_mut(&order.class));
         let Some(round) = round.filter(|round| round.next == order.from) else { return };
         // A full pool or a dead tier fails every move. Such a round goes on only at the next look.
@@ -240,6 +253,12 @@ impl Schedule {
 impl Entry {
     fn name(&self, bucket: BucketId) -> String {
         self.name.clone().unwrap_or_else(|| bucket.to_string())
+    }
+
+    /// Forgets the due actions and the problems, so that they raise no alarm and hold up no operator's request. Each
+    /// look then orders a turn, which reads the stored place again once the account is enabled.
+    fn pause(&mut self, request: u64) {
+        *self = Self { reasons: self.reasons, name: self.name.take(), served: request, ..Self::default() };
     }
 
     /// Begins the rounds that the walk asks for, and returns their classes. A round that has begun runs to its end, so

@@ -50,6 +50,8 @@ pub(crate) enum Interruption {
     Overtaken,
     /// The creator of the bucket crashed before every shard knew the bucket.
     Unrecorded,
+    /// The bucket's account is disabled.
+    Paused,
     Failed(JobError),
 }
 
@@ -59,7 +61,13 @@ impl Turns<'_> {
     }
 
     pub(crate) async fn load(&self, bucket: BucketId) -> Result<Loaded, Interruption> {
-        Ok(Loaded::find(self.model, FindBucket { bucket, ..FindBucket::default() }).await?)
+        let loaded = Loaded::find(self.model, FindBucket { bucket, ..FindBucket::default() }).await?;
+        self.require_enabled(&loaded.bucket).await.map(|()| loaded)
+    }
+
+    /// Ends the turn if the bucket's account is disabled. Call it before each page.
+    pub(crate) async fn require_enabled(&self, bucket: &Bucket) -> Result<(), Interruption> {
+        if self.model.is_paused(&bucket.access.owner).await { Err(Interruption::Paused) } else { Ok(()) }
     }
 
     /// Rests after the work on a page. The walks share one allowance, so each rests longer when there are several.
@@ -72,7 +80,7 @@ impl Turns<'_> {
     /// Mends the cause of an interruption if possible. Returns the problem that the operator should see.
     pub(crate) async fn problem_of(&self, bucket: BucketId, interruption: Interruption) -> Option<String> {
         match interruption {
-            Interruption::Overtaken => None,
+            Interruption::Overtaken | Interruption::Paused => None,
             Interruption::Failed(error) => Some(error.to_string()),
             Interruption::Unrecorded => {
                 let session = self.model.objects().session();

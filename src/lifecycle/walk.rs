@@ -26,6 +26,7 @@ pub(crate) async fn take_turn(turns: &Turns<'_>, order: WalkOrder) -> WalkReport
     let mut report = WalkReport::default();
     if let Err(interruption) = load_and_walk(turns, order, &mut report).await {
         report.is_interrupted = true;
+        report.is_paused = matches!(interruption, Interruption::Paused);
         report.problems.extend(turns.problem_of(order.bucket, interruption).await);
     }
     report
@@ -124,6 +125,7 @@ impl<'a> Walk<'a> {
         prefixes.extend(self.order.reasons.has_bytes_for_tiers.then(String::new));
         let (uploads, versions) = (self.ruled.upload_pages(), self.ruled.version_pages(&prefixes));
         loop {
+            self.turns.require_enabled(self.ruled.bucket).await?;
             let began = clock.now();
             self.progress.stage = match self.progress.stage.clone() {
                 Stage::Done | Stage::Manifests => return Ok(()),

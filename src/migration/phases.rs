@@ -34,6 +34,11 @@ pub(crate) struct Attached {
 }
 
 impl Attached {
+    /// Returns whether the passes wait because the bucket's account is disabled.
+    pub(crate) async fn is_disabled(&self) -> bool {
+        self.model.is_paused(&self.bucket.access.owner).await
+    }
+
     pub(crate) fn of(model: &Model, bucket: Arc<Bucket>) -> Option<Self> {
         Some(Self { model: model.clone(), migration: Arc::clone(bucket.migration()?), bucket })
     }

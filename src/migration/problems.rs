@@ -44,6 +44,9 @@ async fn of_bucket(model: &Model, bucket: BucketId, age: Duration) -> Result<Opt
         found => Attached::of(model, found?),
     };
     let Some(attached) = found else { return Ok(None) };
+    if attached.is_disabled().await {
+        return Ok(None);
+    }
     let progress = attached.ledger().read().await?;
     let name = attached.name();
     Ok(judge(&progress, &name, age).or_else(|| of_set_aside(&progress, &name, model.context().clock.wall())))

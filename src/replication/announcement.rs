@@ -37,6 +37,8 @@ impl Announcement {
 #[derive(Default)]
 pub(crate) struct Backlog {
     pub(crate) undelivered: BTreeMap<ClusterId, Undelivered>,
+    /// The same without the buckets of disabled accounts, whose wait must raise no alert.
+    pub(crate) running: BTreeMap<ClusterId, Undelivered>,
     /// The incomplete destinations, each with the cause.
     incomplete: BTreeMap<BucketAddress, &'static str>,
     /// The label in the metrics of each remote that has a reader.

@@ -47,6 +47,12 @@ pub const NEWS_PAUSE: std::time::Duration = std::time::Duration::from_millis(150
 pub const NEWS_MEMORY_MAX: std::time::Duration = std::time::Duration::from_secs(30);
 /// Pause before a job that has failed is tried again.
 pub const JOB_RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
+/// Pause between two looks at whether the account of a paused rule is enabled. Each look reads the bucket.
+pub const DISABLED_LOOK_PAUSE: std::time::Duration = std::time::Duration::from_secs(3);
+/// Running work checks this often whether its account is still enabled. The check reads only a cache.
+pub const ENABLED_CHECK_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
+/// Buckets whose owner a process remembers, with about 150 bytes each.
+pub const OWNERS_KEPT_MAX: usize = 100_000;
 /// Pause before a comparison that has failed goes on.
 pub const MEND_RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(5);
 /// Pause between two searches for readers whose daily comparison is due.

@@ -74,8 +74,15 @@ impl ProblemSource for ReplicationProblems {
         }
         let readers: Vec<_> = try_join_all(listings).await?.into_iter().flatten().collect();
         let reports = reports(client, &client.replicators(inquiry.deadline).await?, inquiry.deadline).await?;
+        let mut signs = signs_of(&readers, &reports, inquiry.now);
+        // The routes of disabled accounts are late by design, and must not use up the examinations.
+        for (route, sign) in &mut signs {
+            if *sign != Sign::None && self.replication.is_of_disabled_account(route.bucket).await {
+                *sign = Sign::None;
+            }
+        }
         let mut examinations = Vec::new();
-        for route in self.choose(signs_of(&readers, &reports, inquiry.now)) {
+        for route in self.choose(signs) {
             examinations.push(self.examine(route, &reports));
         }
         let mut problems = self.of_regions(&reports).await?;
@@ -134,12 +141,15 @@ impl ReplicationProblems {
         Ok(problem)
     }
 
-    /// Returns `None` if the bucket or its rule has gone.
+    /// Returns `None` if the bucket or its rule has gone, or if the bucket's account is disabled.
     #[boxed]
     async fn gather(&self, id: RouteId, reports: &[Report], seen_for: Duration) -> Result<Option<Examined>, JobError> {
         let replication = &self.replication;
         let Some(source) = replication.bucket_by_id(id.bucket).await? else { return Ok(None) };
         let Some(route) = source.routes.iter().find(|route| route.reader == id.reader) else { return Ok(None) };
+        if replication.is_of_disabled_account(id.bucket).await {
+            return Ok(None);
+        }
         let mut facts = stored_facts(replication, id.bucket, route).await?;
         if facts.status().state == RouteState::InStep {
             facts.ask_destination(replication, route, PROBLEM_CALL_WAIT_MAX).await?;

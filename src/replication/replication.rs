@@ -1,5 +1,6 @@
 //! The parts of a process that replication works with.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_catalog::query::FindBucket;
@@ -8,10 +9,11 @@ use cairn_metadata::{MetadataClient, WriterSession};
 use cairn_objects::Objects;
 use cairn_remotes::Remotes;
 use cairn_runtime::{Context, Instant, boxed};
-use cairn_types::{BucketId, BucketName, ClusterId};
+use cairn_types::{BucketId, BucketName, CanonicalId, ClusterId};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::limits::REPLICATOR_WAIT_MAX;
+use crate::limits::{OWNERS_KEPT_MAX, REPLICATOR_WAIT_MAX};
 use crate::link::Link;
 use crate::regions::Regions;
 use crate::remote::{self, RemoteStates, remote_of};
@@ -42,6 +44,8 @@ pub struct Replication {
     pub remotes: Remotes,
     pub(crate) remote_states: Arc<RemoteStates>,
     pub(crate) new_work: Arc<Notify>,
+    /// A bucket never changes its owner.
+    owners: Arc<Mutex<BTreeMap<BucketId, CanonicalId>>>,
 }
 
 impl Replication {
@@ -50,7 +54,8 @@ impl Replication {
         let local = LocalSite::new(context.clone(), objects.clone(), cluster, Arc::clone(&host));
         let sites = Sites::new(local, Arc::clone(&link));
         let (remote_states, new_work) = (Arc::default(), Arc::default());
-        Self { context, objects, cluster, regions, link, host, sites, remotes, remote_states, new_work }
+        let owners = Arc::default();
+        Self { context, objects, cluster, regions, link, host, sites, remotes, remote_states, new_work, owners }
     }
 
     /// Makes an idle replicator of this process look for work at once.
@@ -81,6 +86,25 @@ impl Replication {
     #[boxed]
     pub async fn bucket_by_id(&self, bucket: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await
+    }
+
+    /// Returns whether a bucket's account is known to be disabled. This is for reports: a failed lookup gives `false`,
+    /// so that it hides no alarm.
+    #[boxed]
+    pub async fn is_of_disabled_account(&self, bucket: BucketId) -> bool {
+        let known = self.owners.lock().get(&bucket).cloned();
+        let owner = if let Some(owner) = known {
+            owner
+        } else {
+            let Ok(Some(found)) = self.bucket_by_id(bucket).await else { return false };
+            let mut owners = self.owners.lock();
+            if owners.len() >= OWNERS_KEPT_MAX {
+                owners.clear();
+            }
+            owners.insert(bucket, found.row.owner.clone());
+            found.row.owner.clone()
+        };
+        self.host.is_paused(&owner).await.unwrap_or(false)
     }
 
     /// Returns whether this cluster has reached the format `SECOND_COPY_FORMAT`.

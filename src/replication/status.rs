@@ -151,6 +151,10 @@ pub(crate) async fn backlogs(replication: &Replication) -> Result<Backlog, Metad
                 Vec::new()
             };
             found.undelivered.entry(reader.row.destination.cluster).or_default().add(reader, &rows);
+            let has_work = reader.lag.changes + reader.row.set_aside > 0 || reader.row.gap.is_some();
+            if has_work && !replication.is_of_disabled_account(reader.bucket).await {
+                found.running.entry(reader.row.destination.cluster).or_default().add(reader, &rows);
+            }
             found.note(&reader.row);
         }
     }
@@ -214,7 +218,8 @@ pub(crate) async fn stored_facts(
     let routes = reports.into_iter().flat_map(|report| report.routes);
     let reports = routes.filter(|report| report.bucket == bucket && report.reader == route.reader).collect();
     let wall = replication.context.clock.wall();
-    Ok(Facts { is_paused: route.paused, shares, roster, reports, region_problem, present: None, wall })
+    let is_disabled = replication.is_of_disabled_account(bucket).await;
+    Ok(Facts { is_paused: route.paused, is_disabled, shares, roster, reports, region_problem, present: None, wall })
 }
 
 /// Returns the first set-aside rows of a reader.
@@ -239,6 +244,8 @@ fn deadline(replication: &Replication) -> Instant {
 #[derive(Default)]
 pub(crate) struct Facts {
     is_paused: bool,
+    /// Whether the source's account is disabled.
+    is_disabled: bool,
     shares: Vec<Share>,
     roster: ReplicatorRoster,
     /// One for each replicator that has lately worked on the route.
@@ -347,8 +354,8 @@ impl Facts {
         let is_recovered = self.is_recovered();
         let is_comparing = left.gaps > 0 || is_recovered || rows().any(|row| row.resume.is_some());
         let has_work = left.versions > 0 || is_comparing;
-        if self.is_paused {
-            return (RouteState::Paused, None);
+        if self.is_paused || self.is_disabled {
+            return (RouteState::Paused, self.is_disabled.then(|| "the bucket's account is disabled".into()));
         }
         if self.shares.is_empty() {
             return (

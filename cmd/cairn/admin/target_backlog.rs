@@ -40,7 +40,10 @@ fn text(all: &EventBacklogs) -> String {
     if all.left_out > 0 {
         text += &format!("and {} more\n", all.left_out);
     }
-    for EventBacklog { target, bucket, held, lost, drops_events, .. } in &all.backlogs {
+    for EventBacklog { target, bucket, held, lost, drops_events, paused, .. } in &all.backlogs {
+        if *paused {
+            text += &format!("\nThe events of {bucket} for {target} are paused: the bucket's account is disabled.\n");
+        }
         if *drops_events {
             text += &format!(
                 "\nThe events of {bucket} are dropped: {target} is removed, or closed to the bucket's account.\n"

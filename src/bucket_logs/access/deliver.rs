@@ -37,6 +37,10 @@ impl BucketLogs {
     /// Adds a line to the access log of `bucket`, if it has one. Never waits.
     pub fn record(&self, bucket: &Arc<Bucket>, record: &AccessRecord<'_>) {
         let Some(configuration) = bucket.access_logging() else { return };
+        // Refused requests must not fill the memory with lines that can wait for months.
+        if self.model().accounts().was_disabled(&bucket.access.owner) {
+            return;
+        }
         let due = self.clock().now() + self.interval(configuration);
         let text = match configuration.layout {
             LogLayout::Aws => record.line(bucket),
@@ -134,6 +138,9 @@ async fn deliver_first(logs: &BucketLogs, bucket: BucketId) {
     let _turn = logs.turns().take(bucket).await;
     let Waiting { buffer, refusals, .. } = logs.waiting();
     let Some((batch, source)) = buffer.lock().first(bucket) else { return };
+    if logs.model().is_paused(&source.access.owner).await {
+        return buffer.lock().postpone(bucket, logs.clock().now() + RETRY_PAUSE);
+    }
     match write(logs, &source, batch.name, batch.lines.clone()).await {
         Ok(_) => {}
         Err(error @ LogError::Refused(_)) => {

@@ -46,6 +46,9 @@ impl Job for TargetCheckJob {
         for scope in buckets {
             let began = logs.clock().now();
             let Some(source) = logs.load(scope.bucket).await? else { continue };
+            if logs.model().is_paused(&source.access.owner).await {
+                continue;
+            }
             let problem = match source.logging() {
                 Some(logging) => {
                     let checked = Target { logs, source: &source, configuration: &logging.configuration }.check().await;

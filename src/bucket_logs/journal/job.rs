@@ -9,7 +9,7 @@ use cairn_jobs::limits::PROBLEMS_PER_SOURCE_MAX;
 use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemKind, ProblemSource, RunsOn, buckets_with_logs};
 use cairn_metadata::MetadataError;
 use cairn_runtime::{Instant, boxed};
-use cairn_types::{BucketId, ConfigVersion};
+use cairn_types::{BucketId, CanonicalId, ConfigVersion};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
@@ -35,6 +35,7 @@ struct Known {
 #[derive(Clone)]
 struct Followed {
     name: String,
+    owner: CanonicalId,
     interval: Duration,
     /// When to visit the journal even without a due change: a crash, a cut or a recovery can leave work.
     next_visit: Instant,
@@ -57,6 +58,7 @@ impl JournalJob {
             let Some(source) = self.logs.load(bucket).await? else { continue };
             let journal = source.logging().filter(|_| source.has_journal()).map(|logging| Followed {
                 name: label(&source),
+                owner: source.access.owner.clone(),
                 interval: self.logs.interval(&logging.configuration),
                 next_visit: self.logs.clock().now(),
                 failure: None,
@@ -75,7 +77,10 @@ impl JournalJob {
         Ok(join_all(asked).await.into_iter().flat_map(Result::unwrap_or_default).collect())
     }
 
-    async fn visit(&self, pass: &Pass, bucket: BucketId, mut journal: Followed) {
+    async fn visit(&self, pass: &Pass, bucket: BucketId, journal: Followed) {
+        if self.logs.model().is_paused(&journal.owner).await {
+            return self.note_visit(bucket, self.logs.clock().now() + RETRY_PAUSE, None);
+        }
         let trigger = if pass.request().is_some() { Trigger::Now(WhenEmpty::Skip) } else { Trigger::Due };
         let rolled = roll(&self.logs, bucket, trigger).await;
         match &rolled {
@@ -83,10 +88,14 @@ impl JournalJob {
             Ok(None) => {}
             Err(error) => pass.fail_bucket(&journal.name, error),
         }
-        journal.next_visit = self.logs.clock().now() + if rolled.is_ok() { CHECK_PAUSE } else { RETRY_PAUSE };
-        journal.failure = rolled.err().map(|error| error.to_string());
+        let next_visit = self.logs.clock().now() + if rolled.is_ok() { CHECK_PAUSE } else { RETRY_PAUSE };
+        self.note_visit(bucket, next_visit, rolled.err().map(|error| error.to_string()));
+    }
+
+    fn note_visit(&self, bucket: BucketId, next_visit: Instant, failure: Option<String>) {
         if let Some(known) = self.known.lock().get_mut(&bucket).and_then(|known| known.journal.as_mut()) {
-            (known.next_visit, known.failure) = (journal.next_visit, journal.failure);
+            known.next_visit = next_visit;
+            known.failure = failure;
         }
     }
 

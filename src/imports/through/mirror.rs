@@ -57,7 +57,7 @@ impl Overlay {
             Ok(_) => {
                 self.stored(&lookup.key, LookupTarget::Latest, &lookup.body).await?.ok_or_else(|| lookup.missing())
             }
-            // The copy is slow, or the quota leaves no room for it. The origin can still serve the reader.
+            // The copy is slow, or the quota or the policy forbids it. The origin can still serve the reader.
             Err(ThroughError::Arriving | ThroughError::SetAside(_)) => self.open_with_origin(lookup).await,
             Err(error) => Err(error),
         }

@@ -17,6 +17,7 @@ use cairn_catalog::rows::{
 };
 use cairn_encryption::PartSalt;
 use cairn_metadata::quota::{forecast, note_refusal, wants_forecast};
+use cairn_model::buckets::admit_version;
 use cairn_model::encryption::{NewEncryption, seal};
 use cairn_objects::{ArrivalError, ArrivingBytes, BodySeal, ImportRequest, ObjectError, StageTarget, Staged};
 use cairn_remotes::md5_from_hex;
@@ -159,10 +160,16 @@ impl<'a> Transfer<'a> {
     #[boxed]
     pub(crate) async fn publish(
         &self,
-        row: VersionRow,
+        mut row: VersionRow,
         evidence: Evidence,
         bytes: ArrivingBytes<'_>,
     ) -> Result<ImportOutcome, ImportError> {
+        self.importer.require_right(&self.key).await?;
+        // A mirror's copy is a new object of the bucket. A migration keeps the lock that the original has.
+        if self.importer.migration().id == MIRRORED {
+            admit_version(self.importer.bucket(), self.importer.rules().now, &mut row.meta)
+                .map_err(|error| ImportError::SetAside(error.message.to_string()))?;
+        }
         let (objects, view) = (self.importer.model().objects(), self.importer.bucket().view());
         let (imported, replaces) = (self.imported(&row, evidence), self.placement.replaces);
         let request = ImportRequest { key: self.key.clone(), state: VersionState::of(row), imported, replaces };

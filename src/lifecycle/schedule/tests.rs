@@ -126,7 +126,11 @@ fn a_request_fails_with_a_later_walk_that_would_have_to_begin_its_moves() {
     look(&mut schedule, 1, Some(1), NEXT_WALK);
     let state = Some(WalkState { began: NEXT_WALK, request: 1, ..WalkState::default() });
     let (order, problems) = (schedule.next_walk().unwrap(), vec!["timeout".into()]);
-    schedule.walked(order, WalkReport { name: None, state, is_interrupted: true, problems }, NEXT_WALK);
+    schedule.walked(
+        order,
+        WalkReport { name: None, state, is_interrupted: true, is_paused: false, problems },
+        NEXT_WALK,
+    );
     finish_moves(&mut schedule);
     assert!(schedule.has_served(1));
 }
@@ -143,4 +147,23 @@ fn a_request_is_served_only_by_a_walk_and_moves_that_begin_after_it() {
         assert_eq!(schedule.has_served(5), is_served);
         look(&mut schedule, 1, Some(5), NOW);
     }
+}
+
+#[test]
+fn a_paused_bucket_is_not_overdue_holds_up_no_request_and_gets_a_turn_at_each_look() {
+    let mut schedule = Schedule::default();
+    look(&mut schedule, 1, Some(1), NOW);
+    finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]);
+    let order = schedule.next_moves().unwrap();
+    schedule.moved(&order, MoveReport { is_interrupted: true, is_paused: true, ..MoveReport::default() }, RETRY);
+    assert!(schedule.has_served(1) && schedule.oldest_action().is_none() && schedule.next_moves().is_none());
+
+    look(&mut schedule, 1, Some(2), NOW);
+    let order = schedule.next_walk().unwrap();
+    schedule.walked(order, WalkReport { is_interrupted: true, is_paused: true, ..WalkReport::default() }, NOW);
+    assert!(schedule.has_served(2) && schedule.next_walk().is_none());
+
+    look(&mut schedule, 1, None, NOW);
+    assert_eq!(finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]), 1);
+    assert!(schedule.next_moves().is_some());
 }

@@ -13,6 +13,7 @@ use cairn_metadata::MetadataError;
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_model::buckets::{Bucket, ENDED_MIGRATION_DOCUMENT, Ending, Migration, Phase, QualifiedName};
+use cairn_model::lasting::PAUSE_REASON;
 use cairn_replication::status::RouteStatus;
 use cairn_runtime::boxed;
 use cairn_text::output::printable;
@@ -268,6 +269,10 @@ impl MigrationLine {
     pub(super) async fn read(attached: &Attached, progress: &Progress) -> Result<Self, MetadataError> {
         let write_back_status = write_back::status(attached).await?;
         let line = Self::of(attached, progress);
+        if !line.state.has_ended() && attached.is_disabled().await {
+            let problem = Some(PAUSE_REASON.to_owned());
+            return Ok(Self { state: MigrationState::Paused, problem, seconds_left: None, write_back_status, ..line });
+        }
         let trouble = write_back_status.as_ref().and_then(|status| write_back::trouble(status, &line.bucket));
         let problem = line.problem.clone().into_iter().chain(trouble).reduce(|own, other| format!("{own}; {other}"));
         Ok(Self { problem, write_back_status, ..line })

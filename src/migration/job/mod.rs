@@ -154,7 +154,8 @@ impl Crew {
             let is_first = before.is_none();
             let progress = attached.ledger().change(&|progress| progress.control.is_pass_requested |= is_first).await?;
             let is_served = progress.control.complete_pass > *before.get_or_insert(progress.control.pass.number);
-            if is_served || attached.migration.paused || progress.trouble(&attached.name()).is_some() {
+            let is_paused = attached.migration.paused || attached.is_disabled().await;
+            if is_served || is_paused || progress.trouble(&attached.name()).is_some() {
                 break;
             }
             self.clock().sleep_about(LOOK_PAUSE).await;

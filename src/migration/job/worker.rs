@@ -120,6 +120,7 @@ impl Worker {
         }
         let (control, pass) = (&progress.control, &progress.control.pass);
         let is_paused = migration.paused && (pass.kind != PassKind::Verify || pass.stage == Stage::Idle);
+        let is_paused = is_paused || site.attached.is_disabled().await;
         let is_resting = pass.stage == Stage::Idle && !progress.is_pass_due(crew.clock().wall());
         if is_paused || is_resting || control.stopped.is_some() || site.attached.bucket.is_closing {
             return Ok(Next::After(LOOK_PAUSE));

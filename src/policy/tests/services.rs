@@ -1,6 +1,9 @@
 //! Decisions for a service, such as the one that writes inventory reports.
 
-use cairn_policy::{Action, BucketAccess, ObjectState, Principal, ServiceCaller};
+use cairn_policy::{
+    AccessedResource, Action, BucketAccess, ConditionKey, Connection, ObjectState, Principal, Question, RequestContext,
+    ServiceCaller, Values, decide,
+};
 use cairn_types::s3::CannedAcl;
 use serde_json::{Value, json};
 
@@ -66,4 +69,45 @@ fn a_restricted_public_policy_admits_a_service_only_for_the_owner() {
     bucket.public_access_block.restrict_public_buckets = true;
     assert!(!may_put(&service(S3, OTHER, "photos"), &bucket));
     assert!(may_put(&service(S3, OWNER, "photos"), &bucket));
+}
+
+/// Has no values, and only says whether there is a connection.
+struct Bare(Connection);
+
+impl RequestContext for Bare {
+    fn values(&self, _key: &ConditionKey) -> Values<'_> {
+        Values::Absent
+    }
+
+    fn connection(&self) -> Connection {
+        self.0
+    }
+}
+
+#[test]
+fn conditions_on_the_address_apply_only_while_there_is_a_connection() {
+    let answers = |statements: Value| {
+        let bucket = bucket_with(&json!({"Statement": statements}));
+        [Connection::Present, Connection::Absent, Connection::Past].map(|connection| {
+            let question = Question {
+                principal: &service(S3, OWNER, "source").principal,
+                identity_policies: &[],
+                ceilings: &[],
+                action: Action::PutObject,
+                resource: AccessedResource::Keys { bucket: &bucket, prefix: "" },
+                context: &Bare(connection),
+            };
+            decide(&question).is_allowed()
+        })
+    };
+    let conditional = |effect, operator: &str, key: &str| {
+        let mut statement = statement(effect, json!({"Service": S3}));
+        statement["Condition"] = json!({operator: {key: "192.0.2.1"}});
+        statement
+    };
+    let allow = statement("Allow", json!({"Service": S3}));
+    assert_eq!(answers(json!([allow, conditional("Deny", "NotIpAddress", "aws:SourceIp")])), [false, true, true]);
+    assert_eq!(answers(json!([conditional("Allow", "IpAddress", "aws:SourceIp")])), [false, false, true]);
+    assert_eq!(answers(json!([allow, conditional("Deny", "StringNotEquals", "aws:Referer")])), [false, false, true]);
+    assert_eq!(answers(json!([allow, conditional("Deny", "StringNotEquals", "aws:SourceArn")])), [false; 3]);
 }

@@ -159,7 +159,7 @@ impl Backlogs {
 
     pub(super) fn set(
         &self,
-        Backlog { undelivered: found, remotes, .. }: &Backlog,
+        Backlog { running: found, remotes, .. }: &Backlog,
         own: ClusterId,
         regions: &[Arc<Region>],
         wall: UnixMillis,

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use cairn_catalog::query::{FollowedChange, ListedReader};
 use cairn_catalog::rows::FeedRow;
 use cairn_metadata::MetadataError;
-use cairn_types::{BucketId, ConfigVersion};
+use cairn_types::{BucketId, CanonicalId, ConfigVersion};
 
 #[async_trait]
 pub trait Outlets: Send + Sync {
@@ -24,6 +24,9 @@ pub trait Outlets: Send + Sync {
 pub trait Outlet: Send + Sync {
     /// Outlets of one group share a limit on the feeds that are followed at once.
     fn group(&self) -> String;
+
+    /// Returns the account of the bucket.
+    fn owner(&self) -> &CanonicalId;
 
     /// Returns the newest configuration version whose rules the outlet knows.
     fn config_version(&self) -> ConfigVersion;

@@ -208,6 +208,10 @@ impl SiteHost for SimpleHost {
         Ok((1..=self.accounts.len() as u64).contains(&number.number))
     }
 
+    async fn is_paused(&self, _account: &CanonicalId) -> Result<bool, SiteError> {
+        Ok(false)
+    }
+
     async fn is_carried(&self, account: &CanonicalId, _region: ClusterId) -> Result<bool, SiteError> {
         Ok(self.carried.lock().contains(account))
     }

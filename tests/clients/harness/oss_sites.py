@@ -74,7 +74,8 @@ class OriginHandler(BaseHTTPRequestHandler):
         status, headers, body = self.server.files.get(urlsplit(self.path).path, (404, {}, b""))
         self.send_response(status)
         for name, value in {"Content-Length": len(body), "ETag": '"5f3a-b"', **headers}.items():
-            self.send_header(name, value)
+            if value is not None:
+                self.send_header(name, value)
         self.end_headers()
         if self.command == "GET":
             self.server.before_body(self.headers)
@@ -88,7 +89,7 @@ class OriginHandler(BaseHTTPRequestHandler):
 
 
 class WebOrigin(ThreadingHTTPServer):
-    """Answers each path in `files` with its status, headers and body."""
+    """Answers each path in `files` with its status, headers and body. A header with the value None is left out."""
 
     def __init__(self, host: str = "127.0.0.1") -> None:
         super().__init__((host, 0), OriginHandler)

@@ -248,9 +248,15 @@ impl Failover<'_> {
             )));
         };
         let status = route_status(model.replication(), &pair.bucket, route).await?;
+        // A disabled account must not hold up a handover, unless its bucket has something left to deliver.
+        let is_disabled = status.state == RouteState::Paused && !route.paused;
+        if is_disabled && status.lag_versions == 0 && status.catch_up_seconds.is_some() {
+            return Ok(status);
+        }
         if matches!(status.state, RouteState::Paused | RouteState::Backfill) {
             let state = &status.state;
             let remedy = match state {
+                RouteState::Paused if is_disabled => "Enable the bucket's account until they have arrived".to_owned(),
                 RouteState::Paused => format!("Run `cairn admin replication resume {name}`"),
                 _ => "Wait until the backfill has ended".to_owned(),
             };

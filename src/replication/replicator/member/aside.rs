@@ -2,6 +2,7 @@
 //! are retried with growing pauses.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +29,10 @@ use crate::site::delivery::read_set_aside;
 /// Reads the reader's set-aside rows once, and starts a transfer for those that are due. Does not wait for the
 /// transfers to end, because one large version may take hours.
 pub(super) async fn scan(member: &Arc<Member>, name: ShareReader) -> Result<Next, SiteError> {
-    let Some(Work { shipper, peer }) = member.load(name.route).await? else { return Ok(Next::Done) };
+    let Work { shipper, peer } = match member.load(name.route).await? {
+        Continue(work) => work,
+        Break(next) => return Ok(next),
+    };
     let work = Arc::new(Work { shipper: Shipper { throttle: shipper.throttle.background(), ..shipper }, peer });
     let (bucket, reader) = (name.route.bucket, name.route.reader);
     let lanes = member.assignment.lanes(bucket);
@@ -120,7 +124,12 @@ impl Transfer {
 
     async fn run(self) {
         let Self { member, name, work, changes } = &self;
-        let result = self.ship().await;
+        let owner = &work.shipper.source.row.owner;
+        // The transfer can have waited long for its place.
+        if member.replication.host.is_paused(owner).await.unwrap_or(false) {
+            return;
+        }
+        let Some(result) = member.unless_paused(owner, self.ship()).await else { return };
         let progress = match &result {
             Ok(outcomes) => {
                 member.meter.shipped(name.route, &work.peer, outcomes);

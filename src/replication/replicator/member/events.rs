@@ -16,10 +16,11 @@ use tokio::sync::{Notify, Semaphore};
 
 use super::follow::{self, Courier, Ending};
 use super::{Member, ShareReader};
-use crate::limits::{EVENT_RETRY_PAUSES, FEED_PAGE_CHANGES, FEEDS_PER_TARGET_MAX};
+use crate::limits::{DISABLED_LOOK_PAUSE, EVENT_RETRY_PAUSES, FEED_PAGE_CHANGES, FEEDS_PER_TARGET_MAX};
 use crate::replicator::event_lane::EventLane;
 use crate::replicator::jobs::Next;
 use crate::replicator::{NotTaken, Outlet, growing_pause};
+use crate::site::SiteError;
 
 /// Limits the feeds that are followed at once, for each group of outlets that is in use.
 #[derive(Default)]
@@ -37,17 +38,30 @@ impl Places {
     }
 }
 
-pub(super) async fn take_turn(member: &Member, name: ShareReader, woken: &Notify) -> Result<Next, MetadataError> {
+pub(super) async fn take_turn(member: &Member, name: ShareReader, woken: &Notify) -> Result<Next, SiteError> {
     let Some(courier) = load(member, name).await? else { return Ok(Next::Done) };
     let places = member.event_places.of(courier.outlet.group());
     if let Ok(_place) = places.try_acquire() {
-        return follow::take_turn(member, name, courier, woken).await;
+        return send_unless_paused(member, name, courier, woken).await;
     }
     // The cursors and the target may change during the wait.
     drop(courier);
     let _place = places.acquire().await;
     let Some(courier) = load(member, name).await? else { return Ok(Next::Done) };
-    follow::take_turn(member, name, courier, woken).await
+    send_unless_paused(member, name, courier, woken).await
+}
+
+/// A turn that has begun is not dropped: it ends within seconds, and a drop would send its last events twice.
+async fn send_unless_paused(
+    member: &Member,
+    name: ShareReader,
+    courier: EventCourier,
+    woken: &Notify,
+) -> Result<Next, SiteError> {
+    if member.replication.host.is_paused(courier.outlet.owner()).await? {
+        return Ok(Next::After(DISABLED_LOOK_PAUSE));
+    }
+    Ok(follow::take_turn(member, name, courier, woken).await?)
 }
 
 /// Returns `None` if this member has nothing to send.

@@ -11,6 +11,7 @@ mod upkeep;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
 
 use cairn_catalog::command::{AdvanceReader, RemoveReader, SetBucketDocument};
@@ -18,8 +19,9 @@ use cairn_catalog::query::{BucketNews, ListedReader};
 use cairn_catalog::rows::{ReaderKind, VersionName};
 use cairn_jobs::Assignment;
 use cairn_metadata::{MetadataClient, MetadataError, set_bucket_document};
+use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, Context, Instant, Tasks};
-use cairn_types::{BucketId, ClusterId, ShardId};
+use cairn_types::{BucketId, CanonicalId, ClusterId, ShardId};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
@@ -31,8 +33,8 @@ use super::peers::{PeerCluster, THIS_CLUSTER};
 use crate::Replication;
 use crate::homes::FollowHomes;
 use crate::limits::{
-    HOMES_PAUSE, JOB_LOADS_MAX, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE, NEWS_MEMORY_MAX, NEWS_PAUSE, REPLICATOR_WAIT_MAX,
-    UNUSED_READER_WAIT,
+    DISABLED_LOOK_PAUSE, ENABLED_CHECK_PAUSE, HOMES_PAUSE, JOB_LOADS_MAX, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE,
+    NEWS_MEMORY_MAX, NEWS_PAUSE, REPLICATOR_WAIT_MAX, UNUSED_READER_WAIT,
 };
 use crate::rules::Rules;
 use crate::ship::Shipper;
@@ -145,18 +147,22 @@ impl Member {
         )
     }
 
-    /// Reads the present rules of a route. Returns `None` if nothing must be shipped: the bucket is gone, the route is
-    /// paused, or no rule needs the reader.
-    async fn load(self: &Arc<Self>, name: RouteName) -> Result<Option<Work>, SiteError> {
-        let Some(source) = self.bucket(name.bucket).await? else { return Ok(None) };
+    /// Reads the present rules of a route. Breaks with the job's next step if nothing must be shipped: the bucket is
+    /// gone, the route is paused, the bucket's account is disabled, or no rule needs the reader.
+    async fn load(self: &Arc<Self>, name: RouteName) -> Result<ControlFlow<Next, Work>, SiteError> {
+        let Some(source) = self.bucket(name.bucket).await? else { return Ok(Break(Next::Done)) };
         let Some(route) = source.routes.iter().find(|route| route.reader == name.reader).cloned() else {
             if self.assignment.looks_after(name.bucket) {
                 self.wake(Job::Unused(name));
             }
-            return Ok(None);
+            return Ok(Break(Next::Done));
         };
         if route.paused {
-            return Ok(None);
+            return Ok(Break(Next::Done));
+        }
+        // No change of the bucket announces that its account is enabled, so the job must look again by itself.
+        if self.replication.host.is_paused(&source.row.owner).await? {
+            return Ok(Break(Next::After(DISABLED_LOOK_PAUSE)));
         }
         let peer = self.peer(route.destination.cluster);
         if let Some(remote) = route.remote() {
@@ -166,7 +172,23 @@ impl Member {
             peer.follow(&region, self.assignment);
         }
         let (replication, epoch, throttle) = (self.replication.clone(), self.assignment.epoch, peer.throttle.clone());
-        Ok(Some(Work { shipper: Shipper { replication, source, route, epoch, throttle }, peer }))
+        Ok(Continue(Work { shipper: Shipper { replication, source, route, epoch, throttle }, peer }))
+    }
+
+    /// Runs `work`, and drops it as a crash would when the account `owner` is disabled. Returns `None` then.
+    async fn unless_paused<T>(&self, owner: &CanonicalId, work: impl Future<Output = T>) -> Option<T> {
+        let paused = async {
+            loop {
+                self.clock().sleep(ENABLED_CHECK_PAUSE).await;
+                if self.replication.host.is_paused(owner).await.unwrap_or(false) {
+                    return;
+                }
+            }
+        };
+        match select(Box::pin(work), paused).await {
+            Either::Left(outcome) => Some(outcome),
+            Either::Right(()) => None,
+        }
     }
 
     async fn reader(&self, kind: ReaderKind, name: ShareReader) -> Result<Option<ListedReader>, MetadataError> {
@@ -193,7 +215,7 @@ impl Member {
             let result = match job {
                 Job::News(shard) => Ok(self.watch_news(shard).await),
                 Job::Follow(name) => Box::pin(versions::take_turn(&self, name, &woken)).await,
-                Job::Notify(name) => Box::pin(events::take_turn(&self, name, &woken)).await.map_err(SiteError::from),
+                Job::Notify(name) => Box::pin(events::take_turn(&self, name, &woken)).await,
                 Job::Aside(name) => Box::pin(aside::scan(&self, name)).await,
                 Job::Mend(name) => Box::pin(upkeep::mend(&self, name)).await,
                 Job::Unused(name) => Box::pin(self.remove_unused(name)).await,

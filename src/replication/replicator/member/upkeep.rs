@@ -4,6 +4,7 @@
 //! stores the marks of both clusters from its last comparison. If a mark has changed since then, versions may have been
 //! lost, and a comparison is due.
 
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 
 use cairn_catalog::command::{ComparisonNote, NoteComparison, OpenGap};
@@ -40,9 +41,13 @@ pub(super) async fn mend(member: &Arc<Member>, name: RouteName) -> Result<Next, 
         let gap = OpenGap { bucket: name.bucket, reader: name.reader, cause, after_config };
         member.metadata().open_gap(gap, member.deadline()).await?;
     }
-    let Some(work) = member.load(name).await? else { return Ok(Next::Done) };
+    let work = match member.load(name).await? {
+        Continue(work) => work,
+        Break(next) => return Ok(next),
+    };
     let _place = work.peer.mends.acquire().await;
-    mend_route(&Shipper { throttle: work.shipper.throttle.background(), ..work.shipper }).await?;
+    let shipper = Shipper { throttle: work.shipper.throttle.background(), ..work.shipper };
+    member.unless_paused(&shipper.source.row.owner, mend_route(&shipper)).await.transpose()?;
     // A new gap may have opened meanwhile.
     Ok(Next::After(JOB_RETRY_PAUSE))
 }

@@ -1,6 +1,7 @@
 //! Ships the versions that a feed names to another bucket. The decisions are in `schedule`.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,14 +15,17 @@ use tokio::sync::Notify;
 
 use super::follow::{self, Courier, Ending};
 use super::{Job, Member, ShareReader, Work};
-use crate::limits::{ADVANCE_PAUSE, JOB_RETRY_PAUSE};
+use crate::limits::{ADVANCE_PAUSE, DISABLED_LOOK_PAUSE, JOB_RETRY_PAUSE};
 use crate::replicator::jobs::Next;
 use crate::replicator::schedule::{BatchId, Schedule, Shipment};
 use crate::ship::ShipOutcome;
 use crate::site::SiteError;
 
 pub(super) async fn take_turn(member: &Arc<Member>, name: ShareReader, woken: &Notify) -> Result<Next, SiteError> {
-    let Some(work) = member.load(name.route).await?.map(Arc::new) else { return Ok(Next::Done) };
+    let work = match member.load(name.route).await? {
+        Continue(work) => Arc::new(work),
+        Break(next) => return Ok(next),
+    };
     let _place = work.peer.feeds.acquire().await;
     let Some(reader) = member.reader(ReaderKind::Replication, name).await? else { return Ok(Next::Done) };
     // The reader does not know the destination bucket's id yet. The job `Mend` looks it up and stores it.
@@ -37,7 +41,8 @@ pub(super) async fn take_turn(member: &Arc<Member>, name: ShareReader, woken: &N
         schedule.lead_to_remote(work.shipper.route.write_back.as_ref().map(|back| back.migration));
     }
     let courier = VersionCourier { member, name, work: &work, lanes, schedule, sending: BTreeMap::new() };
-    Ok(follow::take_turn(member, name, courier, woken).await?)
+    let turn = member.unless_paused(&work.shipper.source.row.owner, follow::take_turn(member, name, courier, woken));
+    Ok(turn.await.transpose()?.unwrap_or(Next::After(DISABLED_LOOK_PAUSE)))
 }
 
 struct VersionCourier<'a> {
