@@ -44,7 +44,7 @@ pub struct LdapInfo {
     /// Distinguished names with their policies.
     pub attached: Vec<(String, Vec<String>)>,
     /// The names in `attached` that lie below neither base, so that their policies apply to nobody.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreached: Vec<String>,
 }
 

@@ -42,6 +42,7 @@ def keep_identities(store: Deployment) -> None:
     tenant.admin("provider", "set", PROVIDER, "--client-id", "cairn", "--default-role", "worker")
     tenant.role("chained", trust=trusting([role, tenant.role("gone")]))
     tenant.iam.delete_role(RoleName="gone")
+    tenant.account.admin.call("account", "block-public-access", "team")
     keep_directory(tenant)
     keep_console_sign_ins(tenant)
     minio = minio_admin(store)
@@ -51,7 +52,7 @@ def keep_identities(store: Deployment) -> None:
     owner = Keys(tenant.account.access_key, tenant.account.secret_key)
     session = tenant.assume(role, PolicyArns=[{"arn": limit}])
     kept = {"owner": asdict(owner), "ann": asdict(ann), "session": asdict(session)}
-    kept |= {"role": role, "bucket": tenant.bucket, "shown": shown(store, owner)}
+    kept |= {"role": role, "bucket": tenant.bucket, "shown": shown(store, owner), "has_block": True}
     (store.directory / IDENTITIES_FILE).write_text(json.dumps(kept))
 
 
@@ -92,6 +93,9 @@ def check_identities(store: Deployment) -> None:
     ann = Keys(**kept["ann"])
     session = temporary(ann.client(store, "sts").assume_role(RoleArn=kept["role"], RoleSessionName="work"))
     assert [rights_of(keys.client(store), kept["bucket"]) for keys in (ann, session)] == ["r", "l"]
+    if "has_block" in kept:  # from format 3 on
+        owner = Keys(**kept["owner"]).client(store)
+        assert code_of(owner.put_bucket_acl, Bucket=kept["bucket"], ACL="public-read") == "AccessDenied"
     # Only a token that opens can be found to have expired.
     assert code_of(Temporary(**kept["session"]).client(store, "sts").get_caller_identity) in (None, "ExpiredToken")
     assert rights_of(SERVICE_ACCOUNT.client(store), "encrypted", "plain/small") == "r"
