@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use cairn_catalog::rows::{BucketAddress, BucketSettings, VersioningMode};
 use cairn_remotes::RemoteError;
 use cairn_runtime::boxed;
@@ -122,6 +123,18 @@ pub async fn locate(
             Err(S3Error::with_message(S3ErrorCode::InvalidTargetBucket, message))
         }
     }
+}
+
+/// Returns the stored policy of the destination of `rule`, which is in another region. That region shows only the
+/// policies of carried accounts.
+///
+/// # Errors
+/// `ServiceUnavailable` if the region does not answer.
+#[boxed]
+pub async fn policy_at(replication: &Replication, source: Source<'_>, rule: &Rule) -> Result<Option<Bytes>, S3Error> {
+    let search = Search { replication, source, arn: &rule.s3.destination.bucket };
+    let found = search.describe(&rule.destination).await.map_err(|error| search.unavailable(&error))?;
+    Ok(found.and_then(|bucket| bucket.policy))
 }
 
 /// Everybody may keep a rule for a remote as it is, so that the bucket's other rules can be edited.

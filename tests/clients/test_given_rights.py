@@ -1,19 +1,27 @@
 """A setting needs the rights that it gives away, and a header that gives nothing away needs no right."""
 
 import base64
+from contextlib import closing
 
 import oss2
 import pytest
 from botocore import UNSIGNED
 
-from harness.accounts import Keys, new_account, random_name
+from harness.accounts import Keys, admin_cli, new_account, random_name
+from harness.bucket_logs import allow_logs
+from harness.bucket_logs import document as logging_document
 from harness.errors import refused
 from harness.identity import Tenant, allow, code_of, deny, policy
 from harness.inventory import put_inventory
 from harness.lifecycle import set_rules as set_lifecycle
 from harness.oss_access import status_of
 from harness.oss_clients import oss_bucket
+from harness.raw_http import send
 from harness.regions import wait_for_object
+from harness.releases import PREVIOUS_BINARY
+from harness.signing import plain
+from harness.waiting import wait_until
+from test_namesakes import PreviousServer
 from test_replication_admission import KMS_OBJECTS, Pair, wait_for_failures
 from test_replication_rules import ON, create_versioned, rule, set_rules
 from test_watch import watch
@@ -99,6 +107,60 @@ def test_a_replica_of_another_account_is_never_open_for_writing(store):
     pair.source_s3.delete_bucket_replication(Bucket=pair.source)
 
 
+def test_a_replica_of_the_same_account_is_not_open_for_writing(store, tenant):
+    vault = create_versioned(tenant.s3, tenant.bucket)
+    mine = create_versioned(tenant.s3, random_name("mine"))
+    keys = denied(tenant, "s3:DeleteObject")
+    with refused(403, "AccessDenied"):
+        set_rules(keys.client(store), mine, rule(vault, SourceSelectionCriteria={"ReplicaModifications": ON}))
+    set_rules(keys.client(store), mine, rule(vault))
+    oss_bucket(store, mine, keys).put_object("secret/k", b"text", headers=OPEN)
+    at = {"Bucket": vault, "Key": "secret/k"}
+    wait_for_object(unsigned(store), **at)
+    tenant.s3.delete_bucket_replication(Bucket=mine)
+    assert code_of(unsigned(store).delete_object, **at) == "AccessDenied"
+    oss_bucket(store, vault, keys).update_object_meta("secret/k", {"x-oss-meta-seen": "yes"})
+    assert code_of(unsigned(store).delete_object, **at) == "AccessDenied"
+
+
+@pytest.mark.faults
+@pytest.mark.skipif(not PREVIOUS_BINARY, reason="needs the previous release in CAIRN_PREVIOUS_BIN")
+def test_a_grant_of_writing_that_a_former_partner_has_stored_ends_with_the_upgrade(tmp_path):
+    with closing(PreviousServer(tmp_path)) as server:
+        tenant, partner = Tenant(server.start()), new_account(server)
+        own, theirs = (oss_bucket(server, tenant.bucket, keys) for keys in (tenant.account, partner))
+        grant(tenant, partner, "s3:PutObject")
+        for key in ("kept", "moved", "updated"):
+            theirs.put_object(key, b"old")
+            theirs.put_object_acl(key, "public-read-write")
+        tenant.s3.delete_bucket_policy(Bucket=tenant.bucket)
+        own.put_object("own", b"old", headers=OPEN)
+
+        def answers(key):
+            clients = [unsigned(server), partner.client(server)]
+            calls = [call for s3 in clients for call in (s3.put_object, s3.delete_object)]
+            return {code_of(call, Bucket=tenant.bucket, Key=key) for call in calls}
+
+        server.upgrade()
+        assert answers("kept") == {"AccessDenied"}
+        server.finish_upgrade()
+        tenant.account.client(server).rename_object(Bucket=tenant.bucket, Key="renamed", RenameSource="moved")
+        own.update_object_meta("updated", {"x-oss-meta-seen": "yes"})
+        assert answers("kept") == answers("renamed") == answers("updated") == {"AccessDenied"}
+        unsigned(server).delete_object(Bucket=tenant.bucket, Key="own")
+
+
+def test_a_writer_does_not_publish_the_upload_of_another_account(store, tenant, partner):
+    own = oss_bucket(store, tenant.bucket, tenant.account)
+    upload = own.init_multipart_upload("secret/k").upload_id
+    parts = [oss2.models.PartInfo(1, own.upload_part("secret/k", upload, 1, b"part").etag)]
+    no_reader = denied(tenant, "s3:Get*").client(store)
+    no_reader.put_bucket_acl(Bucket=tenant.bucket, GrantWrite=f"id={partner.canonical_id}")
+    theirs, public = oss_bucket(store, tenant.bucket, partner), {"x-oss-object-acl": "public-read"}
+    assert status_of(theirs.complete_multipart_upload, "secret/k", upload, parts, headers=public) == 403
+    own.complete_multipart_upload("secret/k", upload, parts, headers=public)
+
+
 @pytest.mark.parametrize("operator", ["StringEquals", "StringNotEquals"])
 def test_an_update_of_an_open_object_leaves_it_with_its_owner(store, tenant, partner, operator):
     oss_bucket(store, tenant.bucket, tenant.account).put_object("k", b"text", headers=OPEN)
@@ -132,6 +194,15 @@ def test_a_user_who_may_not_read_cannot_share(store, tenant, partner):
     oss_bucket(store, tenant.bucket, tenant.account).put_bucket_acl("public-read")
     assert status_of(oss.put_object_acl, "file", "default") == 403
     assert code_of(unsigned(store).get_object, **at) == "AccessDenied"
+
+
+def test_a_user_who_may_not_read_cannot_lift_the_limit_of_a_public_policy(store, tenant):
+    public = allow("s3:GetObject", tenant.objects, Principal="*")
+    limit = deny("s3:GetObject", f"arn:aws:s3:::{tenant.bucket}/secret/*", Principal="*")
+    tenant.set_bucket_policy(public, limit, deny("s3:PutObject", tenant.objects, Principal="*"))
+    s3 = denied(tenant, "s3:GetObject").client(store)
+    s3.put_bucket_policy(Bucket=tenant.bucket, Policy=policy(public, limit))
+    assert code_of(s3.put_bucket_policy, Bucket=tenant.bucket, Policy=policy(public)) == "AccessDenied"
 
 
 def test_a_new_bucket_is_not_opened_by_a_user_who_may_not_open_objects(store, tenant):
@@ -191,6 +262,28 @@ def test_a_rule_replicates_only_keys_that_its_author_may_read_and_write(store, t
     tenant.s3.delete_bucket_replication(Bucket=mine)
 
 
+@pytest.mark.faults
+def test_the_policy_of_a_destination_in_another_region_forbids_a_rule(own_regions):
+    east, west = own_regions.east, own_regions.west
+    shop = Tenant(east, admin_cli(east).account("shop"))
+    s3 = shop.user("ann", allow("s3:*")).client(east)
+    own_regions.link("--accounts", "shop")
+    in_west, mine = shop.account.client(west), create_versioned(s3, shop.bucket)
+    wait_until(lambda: code_of(in_west.list_buckets) is None, "west has the account")
+    vault = create_versioned(in_west, "vault")
+    frozen = deny("s3:PutObject", "arn:aws:s3:::vault/secret/*", Principal={"AWS": shop.arn("user/ann")})
+    in_west.put_bucket_policy(Bucket=vault, Policy=policy(frozen))
+    with refused(403, "AccessDenied"):
+        set_rules(s3, mine, rule(vault, region="west"))
+    allowed = rule(vault, region="west", Filter={"Prefix": "open/"})
+    set_rules(s3, mine, allowed)
+
+    own_regions.cut()
+    set_rules(s3, mine, allowed)
+    with refused(503, "ServiceUnavailable"):
+        set_rules(s3, mine, rule(vault, region="west"))
+
+
 def test_a_replicated_symlink_needs_the_right_to_read_its_target(store):
     pair = Pair(store)
     sender, keys = {"AWS": pair.sender.arn}, f"arn:aws:s3:::{pair.destination}/in/*"
@@ -211,6 +304,20 @@ def test_a_watch_shows_no_keys_that_its_watcher_may_not_see(store, tenant):
     for keys, query, status in [(no_lister, "", 403), (no_reader, "", 403), (no_reader, "&prefix=open%2F", 200)]:
         with watch(store, tenant.bucket, keys, query) as answer:
             assert answer.status == status
+
+
+def test_a_filter_narrows_the_keys_of_a_journal_but_not_of_an_access_log(store, tenant):
+    target = random_name("logs")
+    tenant.s3.create_bucket(Bucket=target)
+    allow_logs(tenant.s3, target)
+    only_open = deny("s3:ListBucket", Condition={"StringNotLike": {"s3:prefix": "open/*"}})
+    keys = tenant.user(random_name("user"), allow("s3:*"), only_open)
+    signer = store.signer(access_key=keys.access_key, secret_key=keys.secret_key)
+    narrow = "<Filter><S3Key><FilterRule><Name>prefix</Name><Value>open/</Value></FilterRule></S3Key></Filter>"
+    for kind, status in [("Journal", 200), ("Standard", 403)]:
+        body = logging_document(target, f"<LoggingType>{kind}</LoggingType>{narrow}")
+        request = plain("PUT", f"/{tenant.bucket}", store.host, query=[("logging", None)], body=body)
+        assert send(store.address, signer.sign(request)).status == status, kind
 
 
 def test_jobs_and_links_do_nothing_that_their_author_is_denied(store, tenant):

@@ -63,6 +63,8 @@ impl TargetState {
             tags: meta.tags.clone(),
         };
         match meta.acl.clone().map(Acl::decode).transpose() {
+            // The author of a replica's grant of writing needed rights only in the source bucket.
+            Ok(acl) if version.replica.is_some() => Self::Object(with_acl(acl.map(Acl::without_open_writing))),
             Ok(acl) => Self::Object(with_acl(acl)),
             Err(error) => {
                 tracing::error!(%error, "the ACL of an object cannot be read");

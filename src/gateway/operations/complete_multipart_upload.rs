@@ -236,6 +236,12 @@ async fn acl_to_publish(
     }
     require_format(exchange, GUARDS_FORMAT, "An ACL in CompleteMultipartUpload").await?;
     let acl = ResolvedAcl::of(exchange, &request.acl).await?.for_object(bucket.access(), &upload.meta.owner)?;
+    // A right to write is no right to publish the parts that another account has uploaded.
+    let is_own = [&upload.initiator, &upload.meta.owner].contains(&&exchange.writer());
+    if !is_own && acl.as_ref().is_some_and(|acl| acl.grants_others(&upload.meta.owner)) {
+        let message = "Only the account that has begun an upload, or that owns it, can complete it with a public ACL.";
+        return Err(S3Error::with_message(S3ErrorCode::AccessDenied, message));
+    }
     let object = SharedObject { bucket: bucket.access(), key: &request.key, meta: &upload.meta };
     object.require(bucket.exchange(), AclEdit { old: None, new: acl.as_ref() })?;
     Ok(acl.map(|acl| acl.encode()))

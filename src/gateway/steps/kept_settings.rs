@@ -32,7 +32,7 @@ pub(crate) async fn keep_settings(
     // An object that everybody may write stays with the bucket's account, whichever right admits this caller.
     let access = bucket.access();
     let is_open = stored_acl.as_ref().is_some_and(|acl| acl.opens_object_of(Permission::Write, &stored.owner, access));
-    let keeps_open = is_open && !names_acl && access.ownership.has_acls();
+    let keeps_open = is_open && found.version().replica.is_none() && !names_acl && access.ownership.has_acls();
     let writer = if keeps_open { access.owner.clone() } else { bucket.counted_writer(&exchange.writer()).clone() };
     kept.owner = ResolvedAcl::Nothing.object_owner(bucket.access(), &writer).clone();
     let acl = if names_acl { None } else { kept_acl(bucket.access(), &copy, found, &kept.owner)? };
@@ -85,8 +85,12 @@ fn kept_acl(
     }
     let Some(encoded) = stored.acl.clone() else { return Ok(acl_of_private_replica(found.version(), owner)) };
     let Ok(acl) = Acl::decode(encoded) else { return Err(S3ErrorCode::AccessDenied.into()) };
-    // A grant of writing has no effect on an object of another account. A change of the owner must not wake it.
-    let acl = if stored.owner == bucket.owner { acl } else { acl.without_open_writing() };
+    // A grant of writing has no effect on a replica, or on an object of another account. An update must not wake it.
+    let acl = if stored.owner == bucket.owner && found.version().replica.is_none() {
+        acl
+    } else {
+        acl.without_open_writing()
+    };
     let is_older = copy.source.version_id.is_some() && !found.is_latest();
     if !is_older && stored.owner == *owner {
         return Ok(Some(acl));

@@ -7,9 +7,10 @@ use cairn_types::planted::Bug;
 
 use super::{CommonDenies, Setting};
 use crate::decide::may_be_denied;
+use crate::document::Effect;
 use crate::{
-    AccessedResource, Action, ActionScope, BucketAccess, BucketPolicy, Ceiling, IdentityPolicy, ObjectState, Principal,
-    Question, RequestContext, decide,
+    AccessedResource, Action, ActionScope, ActionSet, BucketAccess, BucketPolicy, Ceiling, IdentityPolicy, ObjectState,
+    Principal, Question, RequestContext, decide,
 };
 
 /// A caller who makes a setting.
@@ -67,7 +68,8 @@ where
     }
 
     /// Checks the statements that `new` adds to the bucket's policy. They must not allow another account, or everybody,
-    /// an action that the author's own policies deny. The old policy's denies do not count: the author may remove them.
+    /// an action that the author's own policies deny. An older statement counts as added for the actions of each `Deny`
+    /// that `new` removes. The old policy's denies do not bind the author, who may remove them.
     ///
     /// # Errors
     /// The first such action.
@@ -75,11 +77,15 @@ where
         let Some((id, number)) = self.principal.account() else { return Ok(()) };
         let old = bucket.policy.as_ref().map(|old| old.policy().statements()).unwrap_or_default();
         let bucket = BucketAccess { policy: None, ..bucket.clone() };
-        let added = new.policy().statements().iter().filter(|statement| !old.contains(statement));
-        for statement in added.filter(|statement| statement.allows_outsiders(id, number)) {
+        let new = new.policy().statements();
+        let removed = old.iter().filter(|statement| statement.effect == Effect::Deny && !new.contains(statement));
+        let lifted: ActionSet = removed.flat_map(|statement| statement.actions.iter()).collect();
+        for statement in new.iter().filter(|statement| statement.allows_outsiders(id, number)) {
+            let is_new = !old.contains(statement);
+            let added = statement.actions.iter().filter(|action| is_new || lifted.contains(*action));
             let prefixes = statement.resources.key_prefixes(&bucket.name);
             let whole = statement.resources.may_cover_bucket(&bucket.name).then_some("");
-            for action in statement.actions.iter().filter(|action| self.has_deny_for(*action)) {
+            for action in added.filter(|action| self.has_deny_for(*action)) {
                 let reached: Vec<&str> = match action.scope() {
                     ActionScope::Bucket => whole.into_iter().collect(),
                     ActionScope::Object | ActionScope::OwnedObject => prefixes.iter().map(String::as_str).collect(),

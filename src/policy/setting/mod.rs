@@ -47,6 +47,8 @@ settings! {
     Replicas,
     ReplicatedMarkers,
     ReplicatedRemovals,
+    /// A replication rule that sends changes of replicas back. Their ACLs can open the originals for writing.
+    ReplicatedChanges,
     /// The symlinks that a replication rule brings. Each can point to any key of the destination.
     ReplicatedSymlinks,
     MirrorRule,
@@ -129,6 +131,7 @@ impl Setting {
                 rule.needing_on_bucket(&[ReplicateDelete]).forbidden(&[DeleteObject]).granted(&[ReplicateDelete])
             }
             Self::ReplicatedRemovals => rule.needing_on_bucket(&[ReplicateDelete]).forbidden(&[DeleteObjectVersion]),
+            Self::ReplicatedChanges => rule.under_bucket_policy().forbidden(&[DeleteObject]),
             Self::ReplicatedSymlinks => RequiredRights::of("A replication rule can bring symlinks, so it")
                 .under_bucket_policy()
                 .forbidden(&[GetObject]),

@@ -269,6 +269,8 @@ record! {
         3 => pub owner: CanonicalId,
         /// A bucket that is deleted and created again has another id.
         4 => pub id: BucketId,
+        /// The stored policy, if the bucket's account is carried between the two regions.
+        5 => pub policy: Option<Bytes>,
     }
 }
 

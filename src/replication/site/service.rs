@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::rows::BucketAddress;
+use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::Record;
 use futures::{FutureExt, StreamExt};
 
@@ -47,7 +48,7 @@ impl LocalSite {
                 }
                 self.recovery_mark().await?
             }
-            SiteCall::Describe(address) => self.describe(&address).await?,
+            SiteCall::Describe(address) => self.describe(origin, &address).await?,
             SiteCall::Bucket(call) => return self.visit(origin, *call, body).await,
         };
         Ok((answer, empty_body()))
@@ -98,11 +99,19 @@ impl LocalSite {
         Ok(SiteAnswer::RecoveryMark(self.objects.metadata().recovery_mark(self.deadline()).await?))
     }
 
-    async fn describe(&self, address: &BucketAddress) -> Result<SiteAnswer, SiteError> {
+    async fn describe(&self, origin: Origin, address: &BucketAddress) -> Result<SiteAnswer, SiteError> {
         let Some(bucket) = self.bucket(address).await? else { return Ok(SiteAnswer::NotFound) };
         let (versioning, object_lock) = (bucket.view.versioning, bucket.view.object_lock);
         let owner = bucket.row.owner.clone();
+        // A region that shares the account has its keys, and so could read the policy anyway.
+        let policy = match (bucket.document(BucketConfiguration::Policy.parameter()), origin) {
+            (Some(policy), Origin::Cluster(region)) if region != self.cluster => {
+                self.host.is_carried(&owner, region).await?.then(|| policy.clone())
+            }
+            _ => None,
+        };
         Ok(SiteAnswer::Bucket(BucketDescription {
+            policy,
             versioning,
             object_lock,
             id: bucket.view.id,

@@ -1,16 +1,21 @@
 //! `?replication`: stored as a document. Unlike other documents, it is written by `cairn-replication`: before the rules
 //! are stored, each destination must be added as a reader of the bucket's feed of changes.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
 use cairn_catalog::format::OSS_SETTINGS_FORMAT;
 use cairn_model::buckets::{Bucket, QualifiedName};
 use cairn_model::identity::AdminRight;
-use cairn_policy::{BucketAccess, BucketRef, Principal, Setting};
+use cairn_policy::{BucketAccess, BucketRef, KeptPolicy, Principal, Setting};
 use cairn_replication::destinations::{self, Source};
 use cairn_replication::rules::{BaseConfiguration, Rule, Rules};
 use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::oss::replication::RequestedRule;
 use cairn_s3::replication::{ReplicationConfiguration, Switch};
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::record::Record;
 use cairn_types::s3::StorageClass;
 
 use super::{Change, unreadable_document};
@@ -43,7 +48,7 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &AuthorisedBucket, docum
         rules: &Rules::of_documents(&bucket.configuration().documents).unwrap_or_default(),
     };
     let rules = destinations::resolve(replication, source, configuration).await?;
-    require_given_rights(exchange, bucket, &rules.rules).await?;
+    require_given_rights(exchange, bucket, source, &rules.rules).await?;
     Ok(Change::rules(rules))
 }
 
@@ -76,8 +81,8 @@ pub(crate) async fn addition(
     };
     let destination = destinations::locate(replication, source, &bucket.access().owner, rule).await?;
     let kept = earlier.rules.len();
-    let rules = earlier.with_requested(id, rule, destination)?;
-    require_given_rights(exchange, bucket, &rules.rules[kept..]).await?;
+    let rules = earlier.clone().with_requested(id, rule, destination)?;
+    require_given_rights(exchange, bucket, source, &rules.rules[kept..]).await?;
     Ok(Change::rules(rules))
 }
 
@@ -92,19 +97,37 @@ pub(crate) fn removal_of(bucket: &Bucket, id: &str) -> Result<Change, S3Error> {
 ///
 /// Replication works with the rights of the source bucket's owner. Without this check, a caller could use a rule to
 /// borrow those rights. The owning account itself skips the check; its users do not.
-async fn require_given_rights(exchange: &Exchange, source: &AuthorisedBucket, rules: &[Rule]) -> Result<(), S3Error> {
-    let owner = &source.access().owner;
+async fn require_given_rights(
+    exchange: &Exchange,
+    bucket: &AuthorisedBucket,
+    source: Source<'_>,
+    rules: &[Rule],
+) -> Result<(), S3Error> {
+    let owner = &bucket.access().owner;
     if matches!(exchange.caller.principal(), Principal::Account { id, .. } if id == owner)
         && exchange.caller.permissions().ceilings.is_empty()
     {
         return Ok(());
     }
+    let replication = exchange.gateway.replication();
+    let mut policies = BTreeMap::new();
     for rule in rules {
+        // An unchanged rule needs no answer, so that the other rules can be edited while its region is down.
+        let is_kept = source.rules.rules.iter().any(|old| old.s3 == rule.s3 && old.destination == rule.destination);
+        let is_in_other_region = !rule.is_to_remote() && rule.destination.cluster != replication.cluster;
+        if is_in_other_region && !is_kept && !policies.contains_key(&rule.destination) {
+            policies.insert(rule.destination.clone(), destinations::policy_at(replication, source, rule).await?);
+        }
         // A remote is the decision of an administrator, and has no policy here.
-        let destination =
-            if rule.is_to_remote() { None } else { Some(access_at_destination(exchange, source, rule).await?) };
+        let destination = if rule.is_to_remote() {
+            None
+        } else if is_in_other_region {
+            Some(access_in_other_region(bucket, rule, policies.get(&rule.destination).cloned().flatten())?)
+        } else {
+            Some(access_at_destination(exchange, bucket, rule).await?)
+        };
         for prefix in rule.prefixes() {
-            let read = NewSetting::on_prefix(source.access(), prefix);
+            let read = NewSetting::on_prefix(bucket.access(), prefix);
             read.require(exchange, Setting::ReplicationSource)?;
             if rule.s3.selects_kms_objects() || rule.options.kms_objects {
                 read.require(exchange, Setting::ReplicationOfKmsObjects)?;
@@ -127,26 +150,36 @@ fn require_at_destination(
     if rule.s3.delete_markers != Some(Switch::Disabled) {
         written.require(exchange, Setting::ReplicatedMarkers)?;
     }
+    if rule.s3.selects_replica_modifications() {
+        written.require(exchange, Setting::ReplicatedChanges)?;
+    }
     if rule.options.removals {
         written.require(exchange, Setting::ReplicatedRemovals)?;
     }
     NewSetting::on_prefix(access, "").require(exchange, Setting::ReplicatedSymlinks)
 }
 
-/// Returns the access configuration of a rule's destination. For a bucket in another region, only its name is known
-/// here. Such a bucket is treated as private, so that the caller's own policies decide.
+/// Returns the access configuration of a destination in another region, as far as it is known here: a private bucket of
+/// the source's owner, with the stored `policy` that the region has shown.
+fn access_in_other_region(
+    source: &AuthorisedBucket,
+    rule: &Rule,
+    policy: Option<Bytes>,
+) -> Result<BucketAccess, S3Error> {
+    let names = BucketRef { namespace: &source.access().namespace, name: &rule.s3.destination.bucket.bucket };
+    let compile = |stored| KeptPolicy::decode(stored).ok()?.compile(names).ok();
+    let policy = policy.map(|stored| compile(stored).ok_or(S3ErrorCode::AccessDenied)).transpose()?;
+    Ok(BucketAccess { policy: policy.map(Arc::new), ..BucketAccess::private(names, source.access().owner.clone()) })
+}
+
+/// Returns the access configuration of a destination in this cluster.
 async fn access_at_destination(
     exchange: &Exchange,
     source: &AuthorisedBucket,
     rule: &Rule,
 ) -> Result<BucketAccess, S3Error> {
-    let namespace = &source.qualified_name().namespace;
-    let name = &rule.s3.destination.bucket.bucket;
-    if rule.destination.cluster != exchange.gateway.replication().cluster {
-        let owner = source.access().owner.clone();
-        return Ok(BucketAccess::private(BucketRef { namespace: namespace.as_str(), name }, owner));
-    }
-    let name = QualifiedName { namespace: namespace.clone(), name: name.clone() };
+    let namespace = source.qualified_name().namespace.clone();
+    let name = QualifiedName { namespace, name: rule.s3.destination.bucket.bucket.clone() };
     let found = exchange.gateway.buckets().find(&name, exchange.began, exchange.deadline).await;
     match found.map_err(|error| catalog_failed(&error))? {
         Some(destination) if destination.fault.is_none() => Ok(destination.access.clone()),
