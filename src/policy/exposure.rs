@@ -2,7 +2,7 @@
 //! than there is, but never less.
 
 use cairn_types::CanonicalId;
-use cairn_types::s3::{Grantee, OssAcl, Permission};
+use cairn_types::s3::{CannedAcl, Grantee, OssAcl, Permission};
 
 use crate::acl::{Acl, AclTarget};
 use crate::public_access::public_statements;
@@ -31,10 +31,13 @@ impl BucketAccess {
     }
 
     /// Returns the public grants that an object of `owner` inherits if it has no ACL. S3 knows no inheritance, so its
-    /// views show these grants as the object's own.
+    /// views show these grants as the object's own. In S3's terms `WRITE` has no effect on an object, so a copy of them
+    /// lets nobody write.
     pub fn inherited_grants(&self, owner: &CanonicalId) -> Option<Acl> {
         let target = AclTarget::Object { owner, bucket_owner: &self.owner };
-        self.opens_objects_like_a_policy().then(|| Acl::of_oss(self.inherited_acl(), target))?
+        let canned =
+            if self.opens_objects(Permission::Write) { CannedAcl::PublicReadWrite } else { CannedAcl::PublicRead };
+        self.opens_objects_like_a_policy().then(|| Acl::canned(canned, target).ok())?
     }
 }
 

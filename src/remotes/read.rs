@@ -214,10 +214,8 @@ impl RemoteBucket {
     pub async fn acl(&self, name: ObjectName<'_>) -> Result<AccessControlPolicy, CallError> {
         let document = self.attribute(name.call(Method::GET).query("acl", ""), "AccessControlPolicy").await?;
         let owner = document.child("Owner").and_then(|owner| owner.value("ID")).unwrap_or_default().to_owned();
-        Ok(AccessControlPolicy {
-            owner,
-            grants: document.items("AccessControlList").iter().filter_map(grant).collect(),
-        })
+        let grants = document.items("AccessControlList").iter().filter_map(grant).collect();
+        Ok(AccessControlPolicy { owner, grants }.without_inherited_grants())
     }
 
     /// Returns the retention of a version. Unlike [`Self::head`], fails if the key may not read it.

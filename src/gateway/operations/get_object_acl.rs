@@ -2,6 +2,7 @@
 
 use cairn_model::buckets::inherited_grants;
 use cairn_policy::{Acl, AclTarget, Action};
+use cairn_s3::acl::inherited_mark;
 use cairn_s3::operation::{GetObjectAcl, GetObjectAclOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
@@ -42,7 +43,11 @@ impl Serve for GetObjectAcl {
                 None if is_private_replica(found.version()) => Some(OssAcl::Private),
                 None => Some(OssAcl::Default),
             };
-            let grants = stored.or_else(|| inherited_grants(access, found.version()));
+            let grants = stored.or_else(|| {
+                let mut inherited = inherited_grants(access, found.version())?;
+                inherited.grants.push(inherited_mark());
+                Some(inherited)
+            });
             self.form.show(acl_output(exchange, &meta.owner, grants.as_ref()).await, word)?
         } else {
             self.form.show(acl_output(exchange, &access.owner, None).await, Some(OssAcl::Default))?

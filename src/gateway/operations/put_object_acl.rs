@@ -36,7 +36,7 @@ impl Serve for PutObjectAcl {
         body: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         self.checksums.verify(body.document())?;
-        let acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?).await?;
+        let acl = ResolvedAcl::of_change(exchange, ReplacementAcl::new(self.acl, body.document())?.of_object()).await?;
         let mut tries = 1;
         loop {
             match change_acl(bucket, &self.object, &acl).await {

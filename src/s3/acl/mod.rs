@@ -8,10 +8,12 @@
 //! ones.
 
 mod document;
+mod inherited;
 mod requested;
 
 pub use document::AccessControlPolicy;
 pub(crate) use document::parse_grants;
+pub use inherited::inherited_mark;
 pub use requested::{ReplacementAcl, RequestedAcl, RequestedGrant, RequestedGrantee};
 
 #[cfg(test)]

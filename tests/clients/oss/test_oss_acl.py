@@ -4,8 +4,10 @@ import json
 
 import oss2
 import pytest
+import urllib3
 from botocore import UNSIGNED
 
+from conftest import new_bucket_name
 from harness.accounts import Keys, new_account, random_name
 from harness.errors import refused
 from harness.identity import allow, deny
@@ -15,6 +17,7 @@ from harness.raw_http import send
 from harness.signing import plain
 from test_replication_admission import Pair
 
+S3_GROUP = "http://acs.amazonaws.com/groups/global/AllUsers"
 OSS_GROUP = "urn:cairn:oss:groups/global/AllUsers"
 
 
@@ -171,7 +174,7 @@ def test_bucket_info_never_calls_an_open_bucket_private(s3, oss, bucket):
 def test_s3_shows_that_objects_inherit_a_public_acl_of_oss(s3, oss, bucket):
     def public_grants(key):
         grants = s3.get_object_acl(Bucket=bucket, Key=key)["Grants"]
-        return [grant["Permission"] for grant in grants if grant["Grantee"]["Type"] == "Group"]
+        return [grant["Permission"] for grant in grants if grant["Grantee"].get("URI") == S3_GROUP]
 
     for word in ("default", "private"):
         oss.put_object(word, b"text", headers=acl(word))
@@ -181,6 +184,29 @@ def test_s3_shows_that_objects_inherit_a_public_acl_of_oss(s3, oss, bucket):
         assert s3.get_bucket_policy_status(Bucket=bucket)["PolicyStatus"]["IsPublic"]
     oss.put_bucket_acl("private")
     assert public_grants("default") == []
+
+
+def test_inherited_grants_that_a_tool_writes_back_open_nothing(store, s3, oss, bucket):
+    def statuses(name, key):
+        url = f"{store.endpoint}/{name}/{key}"
+        return [urllib3.request(method, url).status for method in ("GET", "PUT")]
+
+    vault = new_bucket_name()
+    s3.create_bucket(Bucket=vault)
+    oss.put_bucket_acl("public-read-write")
+    for name, key in ((bucket, "same"), (bucket, "closed"), (vault, "copy")):
+        s3.put_object(Bucket=name, Key=key)
+    # s3cmd sends the shown document after `modify`, `cp` and `mv`, and removes a grant for `setacl --acl-private`.
+    shown = s3.get_object_acl(Bucket=bucket, Key="same")
+    closed = [one for one in shown["Grants"] if (one["Grantee"].get("URI"), one["Permission"]) != (S3_GROUP, "READ")]
+    for name, key, grants in (
+        (bucket, "same", shown["Grants"]),
+        (vault, "copy", shown["Grants"]),
+        (bucket, "closed", closed),
+    ):
+        s3.put_object_acl(Bucket=name, Key=key, AccessControlPolicy={"Owner": shown["Owner"], "Grants": grants})
+    assert statuses(vault, "copy") == statuses(bucket, "closed") == [403, 403]
+    assert oss.get_object_acl("same").acl == "default"
 
 
 def test_an_s3_tool_can_write_back_an_acl_of_oss(s3, oss, bucket):
