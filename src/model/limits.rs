@@ -113,6 +113,9 @@ pub const LDAP_WAIT_MAX: Duration = Duration::from_secs(10);
 pub const LDAP_SERVER_WAIT: Duration = Duration::from_secs(2);
 /// Maximum number of URLs of the directory. One call can have a connection to each of their addresses.
 pub const LDAP_SERVERS_MAX: usize = 8;
+/// Servers that may refuse the password for searches in one call. One server can be out of date. Each further refusal
+/// would count for a lock-out, which stops all sign-ins.
+pub const LDAP_REFUSED_BINDS_MAX: usize = 2;
 /// Groups whose outer groups one search asks for. With 100 bytes for each, the filter stays near 10 KB.
 pub const LDAP_GROUPS_PER_SEARCH: usize = 100;
 /// Maximum number of sign-ins that one gateway has in flight at the directory. As many other calls can run.

@@ -88,6 +88,7 @@ COMMANDS_OF_PARTS = {
     "faults": {
         **CLIENTS,
         **BALANCERS,
+        **LDAP,
         "/sbin/mkfs.btrfs": "btrfs-progs",
         "/sbin/mkfs.xfs": "xfsprogs",
         "strace": "strace",

@@ -168,6 +168,16 @@ def test_a_silent_server_delays_only_the_first_call(server, slapd):
     assert [text.split(": ")[0] for text in failing] == [silent, closed]
 
 
+def test_a_wrong_password_for_searches_goes_to_two_servers_at_most(server, slapd):
+    slapd.password_file.write_text("mistyped")
+    with socket.create_server(("127.0.0.1", 0)) as third:
+        with pytest.raises(Refused, match="invalidCredentials"):
+            connect(server, slapd, slapd.url, slapd.url, f"ldap://127.0.0.1:{third.getsockname()[1]}", "--plain")
+        third.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            third.accept()
+
+
 def test_several_servers_wait_for_the_end_of_an_upgrade(own_server, slapd):
     restore(own_server, FOLDER / "format-2")
     own_server.start()

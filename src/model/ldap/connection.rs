@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use cairn_http_client::Trust;
 use futures::FutureExt;
@@ -10,11 +11,12 @@ use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry, SearchOpt
 use tokio::sync::Semaphore;
 
 use super::{DirectoryError, DirectorySettings};
-use crate::limits::{LDAP_GROUPS_MAX, LDAP_GROUPS_PER_SEARCH};
+use crate::limits::{LDAP_GROUPS_MAX, LDAP_GROUPS_PER_SEARCH, LDAP_REFUSED_BINDS_MAX};
 
 // Result codes of RFC 4511.
 const NO_SUCH_OBJECT: u32 = 32;
 const INVALID_DN_SYNTAX: u32 = 34;
+const INVALID_CREDENTIALS: u32 = 49;
 const BUSY: u32 = 51;
 const UNAVAILABLE: u32 = 52;
 /// Asks for no attributes.
@@ -72,10 +74,18 @@ pub struct Memberships {
 pub(super) struct Call<'a> {
     pub(super) settings: &'a DirectorySettings,
     /// The password for searches.
-    pub(super) password: &'a str,
-    pub(super) inquiry: Inquiry<'a>,
+    password: &'a str,
+    inquiry: Inquiry<'a>,
     /// Has one permit. Only one server may judge the user's password, or one mistake would count twice for a lock-out.
-    pub(super) password_check: Semaphore,
+    password_check: Semaphore,
+    /// The number of servers that have refused the password for searches.
+    refused_binds: AtomicUsize,
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn new(settings: &'a DirectorySettings, password: &'a str, inquiry: Inquiry<'a>) -> Self {
+        Self { settings, password, inquiry, password_check: Semaphore::new(1), refused_binds: AtomicUsize::new(0) }
+    }
 }
 
 pub fn is_filter(text: &str) -> bool {
@@ -84,6 +94,9 @@ pub fn is_filter(text: &str) -> bool {
 
 /// Asks the server `url` at one of its addresses.
 pub(super) async fn ask(call: &Call<'_>, url: &str, address: SocketAddr) -> Result<Option<Entry>, DirectoryError> {
+    if call.refused_binds.load(Ordering::Relaxed) >= LDAP_REFUSED_BINDS_MAX {
+        return Err(DirectoryError("no further server is asked, because that could lock --bind-dn".to_owned()));
+    }
     let settings = call.settings;
     let conversation = async {
         let trust = match settings.authority.as_str() {
@@ -110,6 +123,9 @@ pub(super) async fn ask(call: &Call<'_>, url: &str, address: SocketAddr) -> Resu
 async fn converse(mut server: Conversation<'_>, call: &Call<'_>) -> Result<Option<Entry>, DirectoryError> {
     let Call { settings, password, inquiry, .. } = *call;
     let bound = server.ldap.simple_bind(&settings.bind_dn, password).await;
+    if bound.as_ref().is_ok_and(|answer| answer.rc == INVALID_CREDENTIALS) {
+        call.refused_binds.fetch_add(1, Ordering::Relaxed);
+    }
     bound.and_then(ldap3::LdapResult::success).map_err(failed("binding for searches"))?;
     let user_name = match inquiry {
         Inquiry::Name(dn) => {

@@ -133,7 +133,7 @@ impl Directory {
         inquiry: Inquiry<'_>,
     ) -> Result<Option<Entry>, DirectoryError> {
         let password = self.password(settings)?;
-        let call = Call { settings, password: &password, inquiry, password_check: Semaphore::new(1) };
+        let call = Call::new(settings, &password, inquiry);
         let places = if matches!(inquiry, Inquiry::SignIn { .. }) { &self.0.sign_ins } else { &self.0.other_calls };
         let answer = async {
             let _place = places.acquire().await;
@@ -148,7 +148,7 @@ impl Directory {
     pub async fn probe(&self, settings: &DirectorySettings, url: &str) -> Result<(), DirectoryError> {
         let password = self.password(settings)?;
         let inquiry = Inquiry::Name(&settings.user_base);
-        let call = Call { settings, password: &password, inquiry, password_check: Semaphore::new(1) };
+        let call = Call::new(settings, &password, inquiry);
         let answer = self.0.context.clock.within(LDAP_SERVER_WAIT, self.0.servers.ask_only(&call, url)).await;
         let found = answer.map_err(|_| DirectoryError(format!("no answer within {LDAP_SERVER_WAIT:?}")))??;
         found.map(drop).ok_or_else(|| DirectoryError("it lacks the base of the users".to_owned()))

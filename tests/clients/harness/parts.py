@@ -119,6 +119,7 @@ ABOUT_BROKERS = {
     "test_large_brokers.py",
     "test_minio_events.py::test_events_are_delivered_after_a_start_without_the_broker_and_one_without_the_variables",
 }
+WAIT_FOR_A_SILENT_SERVER = {"test_ldap.py::test_a_silent_server_delays_only_the_first_call"}
 CONTAINER_FIXTURES = {"podman"}
 # The clients that take long to install, and the fixtures that run such clients.
 COSTLY_CLIENTS = {
@@ -145,6 +146,7 @@ TABLES = (
     NEED_MC,
     NEED_MINIO_AND_SEAWEEDFS,
     ABOUT_REGIONS,
+    WAIT_FOR_A_SILENT_SERVER,
     CONTAINER_FIXTURES,
     COSTLY_CLIENTS,
     COSTLY_FIXTURES,
@@ -172,7 +174,7 @@ def part_of(test: pytest.Function) -> Part:
         return Part.BROKERS
     if names & CORE_SCENARIOS:
         return Part.CORE
-    if "faults" in marks or test.path.is_relative_to(CHAOS):
+    if "faults" in marks or test.path.is_relative_to(CHAOS) or names & WAIT_FOR_A_SILENT_SERVER:
         return Part.FAULTS
     if marks & {"heavy", "alone"}:
         return Part.FLOODS
