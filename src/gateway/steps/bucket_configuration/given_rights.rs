@@ -6,6 +6,7 @@ use cairn_policy::{BucketAccess, BucketRef, Setting};
 use cairn_s3::S3Error;
 use cairn_s3::inventory::InventoryConfiguration;
 use cairn_s3::lifecycle::LifecycleConfiguration;
+use cairn_s3::logging::LoggingKind;
 use cairn_s3::notification::{DOCUMENT, NotificationRules, parse_rules};
 use cairn_s3::operation::{BucketConfiguration, PutBucketConfiguration};
 use cairn_s3::oss::style::Style;
@@ -43,7 +44,9 @@ pub(crate) async fn require(
         Kind::Logging => {
             let Some(requested) = put.read_logging(document)? else { return Ok(()) };
             let log = requested.configuration;
-            Report { keys: log.key_prefix, target: log.target, files: Some(log.prefix) }.require(exchange, bucket).await
+            // An access log ignores the filter, and names every key.
+            let keys = log.key_prefix.filter(|_| log.kind == LoggingKind::Journal);
+            Report { keys, target: log.target, files: Some(log.prefix) }.require(exchange, bucket).await
         }
         Kind::Lifecycle => for_lifecycle(exchange, bucket.configuration(), put, document),
         Kind::Notification => for_events(exchange, bucket.configuration(), document),
