@@ -98,6 +98,7 @@ impl<'a> Target<'a> {
                 grants,
                 keeps_existing: true,
                 has_lent_right: *has_lent_right,
+                cannot_wait: self.logs.waiting().is_stopping(),
             },
         })
     }

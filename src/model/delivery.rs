@@ -59,6 +59,8 @@ pub struct DeliveryOptions<'a> {
     pub keeps_existing: bool,
     /// Whether a caller has lent its right to write into the destination. Only a `Deny` then stops the service.
     pub has_lent_right: bool,
+    /// Whether the object exists only in a stopping process. It is then written for a disabled account too.
+    pub cannot_wait: bool,
 }
 
 /// Delivers objects. The messages of its errors are meant for operators.
@@ -217,7 +219,8 @@ impl Deliverer {
             context: values,
             has_lent_right: request.options.has_lent_right,
         };
-        review(self.model.identities(), Work::Write(&write)).await.map(drop).map_err(|lapse| match lapse {
+        let work = if request.options.cannot_wait { Work::LastWrite(&write) } else { Work::Write(&write) };
+        review(self.model.identities(), work).await.map(drop).map_err(|lapse| match lapse {
             // Callers keep their object after an outage, and may drop it after a refusal.
             Lapse::Paused => unavailable(&lapse),
             Lapse::TargetDisabled => denied("The destination's account is disabled.".to_owned()),

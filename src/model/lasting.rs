@@ -30,6 +30,8 @@ pub enum Work<'a> {
     /// A turn of a rule of this account. No policy is asked.
     Rule(&'a CanonicalId),
     Write(&'a RuleWrite<'a>),
+    /// A write whose object would be lost by a pause. Only the target's policy is asked.
+    LastWrite(&'a RuleWrite<'a>),
     Request {
         /// `None` for an anonymous caller.
         caller: Option<&'a Identity>,
@@ -76,6 +78,7 @@ pub async fn review(identities: &Identities, work: Work<'_>) -> Result<Option<Ar
     let owner = match work {
         Work::Rule(owner) => Some(owner),
         Work::Write(write) => Some(write.owner),
+        Work::LastWrite(_) => None,
         Work::Request { owner, .. } => owner,
     };
     if let Some(owner) = owner
@@ -86,7 +89,7 @@ pub async fn review(identities: &Identities, work: Work<'_>) -> Result<Option<Ar
     match work {
         Work::Rule(_) | Work::Request { caller: None, .. } => Ok(None),
         Work::Write(write) if is_disabled(identities, &write.target.access.owner).await? => Err(Lapse::TargetDisabled),
-        Work::Write(write) => write.ask_policy().map(|()| None),
+        Work::Write(write) | Work::LastWrite(write) => write.ask_policy().map(|()| None),
         Work::Request { caller: Some(caller), valid_at, .. } => {
             identities.renew(caller, valid_at).await.map(Some).map_err(Lapse::Failed)
         }

@@ -486,6 +486,42 @@ def test_logs_wait_while_the_account_is_disabled(server, owner, kind):
     wait_until(lambda: "written-before" in text_in(owner.s3, logs), "the line arrives")
 
 
+def with_access_log(own_server):
+    """Returns a tenant whose bucket is logged into the bucket `logs`."""
+    own_server.disk_count = 1
+    owner = Tenant(own_server.start())
+    owner.s3.create_bucket(Bucket="logs")
+    allow_logs(owner.s3, "logs")
+    logging = {"LoggingEnabled": {"TargetBucket": "logs", "TargetPrefix": "log/"}}
+    owner.s3.put_bucket_logging(Bucket=owner.bucket, BucketLoggingStatus=logging)
+    return owner
+
+
+def test_a_stopping_gateway_delivers_the_waiting_lines_of_a_disabled_account(own_server):
+    owner = with_access_log(own_server)
+    owner.s3.put_object(Bucket=owner.bucket, Key="written-before")
+    disable(owner)
+    own_server.stop()
+    own_server.start()
+    enable(owner)
+    assert "written-before" in text_in(owner.s3, "logs")
+
+
+def test_a_download_that_outlasts_its_account_gets_a_line_and_a_refused_request_gets_none(own_server):
+    owner = with_access_log(own_server)
+    # No buffer on the way holds this much.
+    owner.s3.put_object(Bucket=owner.bucket, Key="large", Body=bytes(24 << 20))
+    download = owner.s3.get_object(Bucket=owner.bucket, Key="large")["Body"]
+    disable(owner)
+    assert send(own_server.address, plain("GET", f"/{owner.bucket}/refused", own_server.host)).status == 403
+    download.read()
+    own_server.stop()
+    own_server.start()
+    enable(owner)
+    lines = text_in(owner.s3, "logs")
+    assert "REST.GET.OBJECT large" in lines and "refused" not in lines
+
+
 def test_a_disabled_account_sends_nothing_to_another_region_and_holds_up_no_handover(own_regions):
     shop, admin = prepare(own_regions), admin_cli(own_regions.east)
     administer(own_regions.east, "replication", "pause", "photos")
@@ -524,3 +560,26 @@ def test_a_migration_and_its_way_back_wait_while_the_account_is_disabled(server,
         server.admin.command("job", "run", "migrate", "--wait")
         assert migrate.call("status")["migrations"][0]["copied_versions"] == 1
         wait_for_object(source, Bucket="old", Key="from-here")
+
+
+@pytest.mark.heavy
+def test_a_running_pass_of_a_migration_pauses_with_its_account(server, owner, own_server):
+    own_server.disk_count = 1
+    source = own_server.start().s3()
+    source.create_bucket(Bucket="old")
+    for number in range(120):
+        source.put_object(Bucket="old", Key=str(number), Body=b"x")
+    owner.s3.delete_object(Bucket=owner.bucket, Key="file")
+    with closing(Migrate(server)) as migrate:
+        flags = ["--requests", "8", "--account", owner.account.account_id]
+        migration = migrate.start(own_server, "old", *flags, to=owner.bucket)
+        migration.wait_for(copied_versions=bool)
+        disable(owner)
+        # The keys in flight may still arrive.
+        copied_max = migration.status()["copied_versions"] + 30
+        assert stays(lambda: migration.status()["copied_versions"] <= copied_max, 8)
+        assert "Enable the account" in migrate.refusal("finish", owner.bucket)
+        enable(owner)
+        migration.command("set", "--requests", "none")
+        migration.wait()
+        assert keys_of(owner.s3, owner.bucket) == keys_of(source, "old")

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use cairn_model::buckets::Bucket;
@@ -31,6 +32,14 @@ pub(crate) struct Waiting {
     has_grown: Notify,
     /// The refusals since the last check of the targets. Only a delivery notices a full quota.
     pub(super) refusals: Mutex<BTreeMap<BucketId, String>>,
+    is_stopping: AtomicBool,
+}
+
+impl Waiting {
+    /// Returns whether the process is delivering its last lines.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
+    }
 }
 
 impl BucketLogs {
@@ -38,7 +47,8 @@ impl BucketLogs {
     pub fn record(&self, bucket: &Arc<Bucket>, record: &AccessRecord<'_>) {
         let Some(configuration) = bucket.access_logging() else { return };
         // Refused requests must not fill the memory with lines that can wait for months.
-        if self.model().accounts().was_disabled(&bucket.access.owner) {
+        let is_refused = record.status.is_some_and(|status| status >= 400);
+        if is_refused && self.model().accounts().was_disabled(&bucket.access.owner) {
             return;
         }
         let due = self.clock().now() + self.interval(configuration);
@@ -63,9 +73,10 @@ impl BucketLogs {
         });
     }
 
-    /// Delivers all waiting lines of a stopping process.
+    /// Delivers all waiting lines of a stopping process, also those of disabled accounts.
     #[boxed]
     pub async fn finish(&self) {
+        self.waiting().is_stopping.store(true, Ordering::Relaxed);
         let sources = self.waiting().buffer.lock().sources();
         let flushes: Vec<_> = sources.into_iter().map(|source| flush_last(self, source)).collect();
         let all = stream::iter(flushes).buffer_unordered(4 * DELIVERIES_AT_ONCE).collect::<()>().boxed();

@@ -3,6 +3,7 @@
 use cairn_imports::progress::{Division, PassKind, Stage};
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_model::buckets::{Ending, Migration, Phase};
+use cairn_model::lasting::PAUSE_REASON;
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use serde::{Deserialize, Serialize};
@@ -218,6 +219,10 @@ impl Perform for FinishMigration {
             return MigrationList::read(by, &attached).await;
         }
         let mut attached = active(attached)?;
+        // A stored order would detach the source whenever the account is enabled, long after this command has failed.
+        if attached.is_disabled().await {
+            return Err(AdminError::Refused(format!("{PAUSE_REASON}. Enable the account, and finish then")));
+        }
         let order = VerifyOrder::new(&by.model, &attached.bucket, false, self.report.as_deref()).await?;
         let kind = if self.force { PassKind::ForcedFinish } else { PassKind::Finish };
         let pass = new_pass(&by.model, kind, order.encode());

@@ -202,7 +202,7 @@ impl Turns {
 
 /// Why a piece of work has ended early.
 enum Halt {
-    /// The configuration, the pass or the roster has changed. Look again.
+    /// The configuration, the account's state, the pass or the roster has changed. Look again.
     Overtaken,
     /// Try again later.
     Failed(String),

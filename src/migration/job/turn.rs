@@ -148,6 +148,9 @@ impl Turn {
             if !progress.is_at(&self.pass) || progress.control.stopped.is_some() || crew.is_outdated(attached) {
                 return Err(Halt::Overtaken);
             }
+            if attached.is_disabled().await {
+                return Err(Halt::Overtaken);
+            }
             self.share_limits(&progress);
             self.show_failures(&progress).await?;
             // The keys in flight go on. On a slow line, a dropped body would begin again in every turn.
