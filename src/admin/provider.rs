@@ -4,7 +4,7 @@
 //! the default role, and the account `root` stores it.
 
 use cairn_iam::store::{Cursor, HolderKind, Provider, Transaction, provider_name};
-use cairn_iam::{ConsoleClient, approve_provider, transact, withdraw_approval};
+use cairn_iam::{ConsoleClient, approve_provider, is_approved_provider, transact, withdraw_approval};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_model::identity::documents::{DEFAULT_ROLE_KIND, PROVIDER_KIND};
 use cairn_runtime::boxed;
@@ -29,6 +29,9 @@ pub struct ProviderInfo {
     /// The ARNs of the roles that a sign-in to the console tries. Empty if the console does not use the provider.
     #[serde(default)]
     pub console_roles: Vec<String>,
+    /// Whether this region may call the provider at any address, because an administrator has set it.
+    #[serde(default)]
+    pub ignores_outbound_allow: bool,
 }
 
 /// Returns the console's registration at the provider, if it uses the roles of the account `store`.
@@ -40,6 +43,7 @@ async fn console_client(store: &Transaction, url: &str) -> Result<Option<Console
 async fn describe(store: &Transaction, url: &str) -> Result<ProviderInfo, AdminError> {
     let (provider, root) = (store.provider(url).await?, Transaction::of_root(&store.model).await?);
     Ok(ProviderInfo {
+        ignores_outbound_allow: is_approved_provider(&root, &store.account.id, &provider).await?,
         url: provider.url,
         arn: store.arn_of_provider(url),
         client_ids: provider.client_ids,
@@ -67,8 +71,8 @@ async fn approve(store: &Transaction, provider: &Provider) -> Result<(), AdminEr
     Ok(())
 }
 
-/// Adds a provider, or changes the settings that the request names. Until its account changes the provider, calls to
-/// it do not need `outbound-allow`.
+/// Adds a provider, or changes the settings that the request names. Calls to the provider then do not need
+/// `outbound-allow`, unless the request sets only the default role.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetProvider {
@@ -114,7 +118,11 @@ impl Perform for SetProvider {
             provider
         });
         let after_storing = |error: AdminError| error.after("the provider was stored".to_owned());
-        approve(&store, &provider).await.map_err(after_storing)?;
+        // A tenant must ask for the default role of its own provider, whose discovery document can name any address.
+        let sets_only_role = self.default_role.is_some() && self.client_ids.is_none() && self.authority.is_none();
+        if !sets_only_role {
+            approve(&store, &provider).await.map_err(after_storing)?;
+        }
         if self.default_role.is_some() {
             set_default_role(&store, &self.url, role).await.map_err(after_storing)?;
         }

@@ -198,6 +198,7 @@ def test_the_provider_of_an_administrator_needs_outbound_allow_only_once_a_tenan
     web = WebTenant(store, provider, authority)
     named = {"OpenIDConnectProviderArn": web.provider_arn}
     web.iam.tag_open_id_connect_provider(**named, Tags=tags(team="red"))
+    web.iam.add_client_id_to_open_id_connect_provider(**named, ClientID="more")
     assert web.rights(web.sign_in(provider.token())) == "r"
 
     other = WebTenant(store, provider, authority)
@@ -205,10 +206,19 @@ def test_the_provider_of_an_administrator_needs_outbound_allow_only_once_a_tenan
     create_through_iam(other.iam, provider, authority)
     assert_not_called(other, provider)
 
-    web.iam.add_client_id_to_open_id_connect_provider(**named, ClientID="more")
+    web.iam.update_open_id_connect_provider_thumbprint(**named, ThumbprintList=["0" * 40])
     assert_not_called(web, provider)
-    web.admin("provider", "set", provider.url)
+    assert web.admin("provider", "set", provider.url)["ignores_outbound_allow"]
     assert web.rights(web.sign_in(provider.token())) == "r"
+
+
+def test_a_default_role_does_not_open_the_network_to_the_provider_of_a_tenant(store, provider, authority):
+    web = WebTenant(store, provider, authority)
+    web.admin("provider", "delete", provider.url)
+    create_through_iam(web.iam, provider, authority)
+    shown = web.admin("provider", "set", provider.url, "--default-role", "web")
+    assert_not_called(web, provider)
+    assert not shown["ignores_outbound_allow"]
 
 
 def test_an_administrator_can_set_a_provider_through_iam(store, provider, authority):
@@ -224,6 +234,7 @@ def test_the_exemption_and_the_new_claims_wait_for_the_end_of_the_upgrade(own_se
     restore(own_server, FOLDER / "format-2")
     web = WebTenant(own_server.start(), provider, authority)
     assert_not_called(web, provider)
+    assert not web.admin("provider", "set", provider.url)["ignores_outbound_allow"]
     condition = {"StringLike": {f"{provider.name}:email": "*@example.org"}}
     statement = allow("s3:GetObject", web.objects, Condition=condition)
     trust = trusting(web.provider_arn, "sts:*", "Federated", Condition=condition)

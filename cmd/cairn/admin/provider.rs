@@ -87,6 +87,7 @@ fn info(provider: &ProviderInfo) -> String {
         ("arn", &provider.arn),
         ("client ids", &provider.client_ids.join(", ")),
         ("authority", if provider.has_authority { "private" } else { "the system's" }),
+        ("addresses", if provider.ignores_outbound_allow { "any" } else { "only those in outbound-allow" }),
         ("default role", provider.default_role.as_deref().unwrap_or("-")),
         ("console", if console.is_empty() { "-" } else { &console }),
     ])

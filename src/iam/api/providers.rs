@@ -79,13 +79,13 @@ impl Call<'_> {
         if !provider.client_ids.contains(&id) {
             provider.client_ids.push(id);
         }
-        self.set_provider(&provider).await
+        self.store.put_provider(&provider)
     }
 
     pub(super) async fn remove_client_id(&mut self) -> Outcome {
         let (mut provider, id) = (self.provider().await?, self.parameters.required("ClientID")?);
         provider.client_ids.retain(|known| known != id);
-        self.set_provider(&provider).await
+        self.store.put_provider(&provider)
     }
 
     pub(super) async fn update_thumbprints(&mut self) -> Outcome {

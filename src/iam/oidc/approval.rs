@@ -25,9 +25,19 @@ impl CalledProvider {
     #[boxed]
     pub(crate) async fn of(store: &Transaction, settings: Provider) -> Result<CalledProvider, AdminError> {
         let root = Transaction::of_root(&store.model).await?;
-        let approved = root.record(APPROVED_PROVIDER_KIND, &name_of(&store.account.id, &settings.url)).await?;
-        Ok(Self { is_approved: approved == Some(without_tags(&settings)), settings })
+        Ok(Self { is_approved: is_approved_provider(&root, &store.account.id, &settings).await?, settings })
     }
+}
+
+/// Returns whether Cairn calls `provider` of `account` in the way that an administrator has set.
+#[boxed]
+pub async fn is_approved_provider(
+    root: &Transaction,
+    account: &CanonicalId,
+    provider: &Provider,
+) -> Result<bool, AdminError> {
+    let approved = root.record(APPROVED_PROVIDER_KIND, &name_of(account, &provider.url)).await?;
+    Ok(approved == Some(approved_part(provider)))
 }
 
 /// Records that an administrator has set `provider` of `account`. Does nothing until the upgrade is finished.
@@ -38,7 +48,7 @@ pub async fn approve_provider(
     provider: &Provider,
 ) -> Result<(), AdminError> {
     if unfinished_upgrade(&root.model, APPROVED_PROVIDERS_FORMAT).await?.is_none() {
-        root.set(APPROVED_PROVIDER_KIND, &name_of(account, &provider.url), Some(without_tags(provider).encode()));
+        root.set(APPROVED_PROVIDER_KIND, &name_of(account, &provider.url), Some(approved_part(provider).encode()));
     }
     Ok(())
 }
@@ -56,7 +66,8 @@ fn name_of(account: &CanonicalId, url: &str) -> String {
     format!("{}/{}", account.digits, provider_name(url))
 }
 
-/// Tags change no call. The time of creation stays, and tells a provider from a later one with the same URL.
-fn without_tags(provider: &Provider) -> Provider {
-    Provider { tags: Vec::new(), ..provider.clone() }
+/// Leaves out client ids and tags, which change no call. The time of creation tells a provider from a later one with
+/// the same URL.
+fn approved_part(provider: &Provider) -> Provider {
+    Provider { client_ids: Vec::new(), tags: Vec::new(), ..provider.clone() }
 }

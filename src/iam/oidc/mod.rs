@@ -11,7 +11,7 @@ mod web_token;
 use cairn_s3::{S3Error, S3ErrorCode};
 
 pub(crate) use approval::CalledProvider;
-pub use approval::{approve_provider, withdraw_approval};
+pub use approval::{approve_provider, is_approved_provider, withdraw_approval};
 pub use code_flow::{CodeFlow, Redeemed};
 pub use console_client::ConsoleClient;
 pub(crate) use provider_keys::ProviderKeys;
