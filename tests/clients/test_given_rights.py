@@ -298,6 +298,19 @@ def test_a_replicated_symlink_needs_the_right_to_read_its_target(store):
     pair.source_s3.delete_bucket_replication(Bucket=pair.source)
 
 
+def test_a_link_that_will_be_replicated_cannot_point_to_a_denied_key_of_the_destination(store, tenant):
+    mine = create_versioned(tenant.s3, random_name("mine"))
+    set_rules(tenant.s3, mine, rule(create_versioned(tenant.s3, tenant.bucket), Filter={"Prefix": "in/"}))
+    keys = denied(tenant, "s3:GetObject")
+    oss = oss_bucket(store, mine, keys)
+    assert status_of(oss.put_symlink, "secret/pay", "in/report") == 403
+    oss.put_symlink("in/data", "in/report")
+    oss.put_symlink("secret/pay", "draft")
+    with refused(403, "AccessDenied"):
+        keys.client(store).rename_object(Bucket=mine, Key="in/report", RenameSource="draft")
+    tenant.s3.delete_bucket_replication(Bucket=mine)
+
+
 def test_a_watch_shows_no_keys_that_its_watcher_may_not_see(store, tenant):
     no_lister = tenant.user(random_name("user"), allow("s3:*"), deny("s3:ListBucket"))
     no_reader = denied(tenant, "s3:GetObject")

@@ -4,11 +4,9 @@ use bytes::Bytes;
 use cairn_catalog::format::OBJECT_KINDS_FORMAT;
 use cairn_model::buckets::Freshness;
 use cairn_objects::StageTarget;
-use cairn_policy::Setting;
 use cairn_s3::checksum::Md5Digest;
 use cairn_s3::operation::{PutObjectOutput, PutSymlink};
 use cairn_s3::{S3Error, S3ErrorCode};
-use cairn_types::ObjectKey;
 use cairn_types::s3::ETag;
 use futures::stream;
 
@@ -19,6 +17,7 @@ use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, Staged
 use crate::steps::encryption::{new_encryption, seal_for_object};
 use crate::steps::format::require_format;
 use crate::steps::new_object::{Protection, SentChecksum, new_class};
+use crate::steps::symlink::{Link, require_for_link};
 
 impl Serve for PutSymlink {
     type Access = DecidedBeforeServing;
@@ -45,10 +44,9 @@ impl Serve for PutSymlink {
     }
 }
 
-/// Checks that the caller may read `target`, and that the bucket accepts links. Without that right, a user could link
-/// an upload's key to a secret, and get the secret from an application that copies the upload or signs a URL for it.
-async fn check_link(bucket: &AuthorisedBucket, target: &ObjectKey) -> Result<(), S3Error> {
-    bucket.require_on_target(Setting::Symlink, target).await?;
+/// Checks the caller's rights on the target, and that the bucket accepts links.
+async fn check_link(bucket: &AuthorisedBucket, link: Link<'_>) -> Result<(), S3Error> {
+    require_for_link(bucket, link).await?;
     if bucket.configuration().settings.object_lock {
         let message = "A bucket with object lock takes no symlinks, because a lock on a link would not protect the \
                        target. Copy the target instead.";
@@ -63,7 +61,7 @@ async fn store_link(
     link: PutSymlink,
 ) -> Result<PutObjectOutput, S3Error> {
     let PutSymlink { put, target } = link;
-    Box::pin(check_link(bucket, &target)).await?;
+    Box::pin(check_link(bucket, Link { key: &put.key, target: &target })).await?;
     let protection = Protection::checked(exchange, bucket, &put.key, &put.settings, SentChecksum::NoBody).await?;
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     let place = StageTarget {

@@ -9,7 +9,7 @@ use cairn_imports::through::IfMissing;
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::NewEncryption;
 use cairn_objects::{RenameRequest, Staged};
-use cairn_policy::{Acl, Action, Setting};
+use cairn_policy::{Acl, Action};
 use cairn_s3::condition::{ReadConditions, RenamePreconditions};
 use cairn_s3::operation::{RenameObject, RenameObjectOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -25,6 +25,7 @@ use crate::steps::acl::{acl_headers, acl_of_private_replica};
 use crate::steps::acl_rights::SharedObject;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption, stage_encrypted_copy};
 use crate::steps::preconditions::etag_condition;
+use crate::steps::symlink::{Link, require_for_link};
 
 impl Serve for RenameObject {
     type Access = DecidedBeforeServing;
@@ -210,7 +211,7 @@ async fn check_kept_attributes(
     headers.extend(storage_headers(meta));
     bucket.check_as_if_sent(rights, meta, headers).await?;
     if let Some(target) = &meta.symlink_target {
-        Box::pin(bucket.require_on_target(Setting::Symlink, target)).await?;
+        require_for_link(bucket, Link { key, target }).await?;
     }
     SharedObject { bucket: bucket.access(), key, meta }.require_for_kept(bucket.exchange())
 }

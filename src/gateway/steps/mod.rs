@@ -21,4 +21,5 @@ pub(crate) mod overwrite;
 pub(crate) mod preconditions;
 pub(crate) mod quota;
 pub(crate) mod read_event;
+pub(crate) mod symlink;
 pub(crate) mod update_version;

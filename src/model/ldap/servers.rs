@@ -69,7 +69,7 @@ impl Servers {
 
 fn address_of(url: &str) -> Option<Address> {
     let url: Uri = url.parse().ok()?;
-    let port = url.port_u16().unwrap_or(if url.scheme_str() == Some("ldaps") { 636 } else { 389 });
+    let port = url.port_u16().unwrap_or_else(|| if url.scheme_str() == Some("ldaps") { 636 } else { 389 });
     format!("{}:{port}", url.host()?).parse().ok()
 }
 

@@ -44,7 +44,7 @@ impl KeptPolicy {
             if named.form != ArnForm::User && matches_by_name {
                 return None;
             }
-            return Some(named.by_id(today.former_id.as_deref().or(holder_id.map(|_| id_of_nobody(named)))?));
+            return Some(named.by_id(today.former_id.as_deref().or_else(|| holder_id.map(|_| id_of_nobody(named)))?));
         };
         if holder_id == Some(id) {
             return None;
@@ -63,7 +63,7 @@ impl KeptPolicy {
         let mut known = BTreeMap::new();
         for named in self.named_holders() {
             let former_id = today.get(&named.arn).and_then(|today| today.former_id.as_deref());
-            let id = self.id_of(&named.arn).or(former_id).unwrap_or(id_of_nobody(&named)).to_owned();
+            let id = self.id_of(&named.arn).or(former_id).unwrap_or_else(|| id_of_nobody(&named)).to_owned();
             known.insert(named.by_id(&id), (named, id));
         }
         let mut next = Self { text: document.to_owned(), users: Vec::new() };

@@ -132,9 +132,9 @@ impl Setting {
             }
             Self::ReplicatedRemovals => rule.needing_on_bucket(&[ReplicateDelete]).forbidden(&[DeleteObjectVersion]),
             Self::ReplicatedChanges => rule.under_bucket_policy().forbidden(&[DeleteObject]),
-            Self::ReplicatedSymlinks => RequiredRights::of("A replication rule can bring symlinks, so it")
-                .under_bucket_policy()
-                .forbidden(&[GetObject]),
+            Self::ReplicatedSymlinks => {
+                RequiredRights::of("A replicated symlink").under_bucket_policy().forbidden(&[GetObject])
+            }
             Self::MirrorRule => RequiredRights::of("A mirror rule").needing_on_bucket(&[PutObject]),
             // Every visitor is anonymous, and gets only the objects that are public anyway.
             Self::Website => RequiredRights::of("A website"),

@@ -347,7 +347,7 @@ impl Delivery<'_> {
             visit.require(ReplicationRight::Tags, &item.key).await?;
         }
         let may_create = !matches!(item.body, ItemBody::ChangeOnly);
-        // An application might sign a URL for the link. Within one account, the rule's author was checked instead.
+        // An application might sign a URL for the link. Within one account, the authors of rule and link were checked.
         if let Some(target) = &state.meta.symlink_target
             && may_create
             && visit.caller.owner != visit.bucket.row.owner

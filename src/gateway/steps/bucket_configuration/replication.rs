@@ -23,7 +23,7 @@ use crate::access::{AuthorisedBucket, CommonValues, NewSetting};
 use crate::request::{Exchange, catalog_failed};
 use crate::steps::format::require_format;
 
-pub(super) fn stored(bucket: &Bucket) -> Result<Rules, S3Error> {
+pub(crate) fn stored(bucket: &Bucket) -> Result<Rules, S3Error> {
     Rules::of_documents(&bucket.documents).map_err(|_| unreadable_document(BucketConfiguration::Replication))
 }
 
