@@ -206,8 +206,6 @@ impl<'a> Keys<'a> {
         let is_anonymous = *self.principal == Principal::Anonymous;
         let known = match key.fact() {
             Fact::UserId | Fact::PrincipalAccount if is_anonymous => Some(ANONYMOUS.to_owned()),
-            // Unlike `aws:ViaAWSService`, this key exists only for signed requests.
-            Fact::IsService if is_anonymous && key.name() == "aws:principalisawsservice" => None,
             Fact::UserName => self.principal.user_name().map(str::to_owned),
             Fact::UserId => self.principal.unique_id(),
             Fact::PrincipalArn => match self.principal {

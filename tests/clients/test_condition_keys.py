@@ -414,7 +414,7 @@ def unsigned_get(store, bucket):
     [
         {"StringEquals": {"aws:PrincipalAccount": "anonymous"}},
         {"StringEquals": {"aws:userid": "anonymous"}},
-        {"Null": {"aws:PrincipalIsAWSService": "true"}, "Bool": {"aws:ViaAWSService": "false"}},
+        {"Null": {"aws:PrincipalArn": "true"}, "Bool": {"aws:PrincipalIsAWSService": "false"}},
     ],
 )
 def test_a_condition_can_single_out_unsigned_requests(store, s3, bucket, account, condition):

@@ -1,6 +1,7 @@
 """Policies and tokens mean users, roles and managed policies, not their names. A later namesake gets nothing."""
 
 import json
+import threading
 
 import pytest
 
@@ -16,6 +17,16 @@ FINISHED = "is finished: older releases cannot start any more"
 OF_NOBODY = "AROA00000000000000000"
 
 
+# `running` changes the environment of this whole process, and two regions start in two threads.
+STARTING = threading.Lock()
+
+
+class PresentServer(SmallServer):
+    def start(self):
+        with STARTING:
+            return super().start()
+
+
 class PreviousServer(SmallServer):
     """Runs the previous release until `release` changes. Without its binary, this build writes its format."""
 
@@ -27,7 +38,7 @@ class PreviousServer(SmallServer):
             restore(self, FOLDER / "format-2")
 
     def start(self):
-        with running(self.release):
+        with STARTING, running(self.release):
             return super().start()
 
     def upgrade(self):
@@ -257,7 +268,7 @@ def test_names_of_the_previous_release_are_bound_when_the_upgrade_is_finished(pr
 
 @pytest.mark.faults
 def test_a_carried_account_tells_namesakes_apart_once_both_regions_are_upgraded(work_directory):
-    with two_regions(work_directory, [], west=PreviousServer) as regions:
+    with two_regions(work_directory, [], east=PresentServer, west=PreviousServer) as regions:
         east, west = regions.east, regions.west
         shop = Tenant(east, admin_cli(east).account("shop"))
         regions.link("--accounts", "shop")

@@ -199,8 +199,8 @@ fn an_anonymous_caller_has_an_id_and_an_account_but_is_neither_a_service_nor_a_c
     let caller = Caller::anonymous().says("aws:PrincipalIsAWSService", "false").says("aws:ViaAWSService", "false");
     for condition in [
         json!({"StringEquals": {"aws:userid": "anonymous", "aws:PrincipalAccount": "anonymous"}}),
-        json!({"Null": {"aws:PrincipalArn": true, "aws:PrincipalIsAWSService": true}}),
-        json!({"Bool": {"aws:ViaAWSService": false}}),
+        json!({"Null": {"aws:PrincipalArn": true}}),
+        json!({"Bool": {"aws:ViaAWSService": false, "aws:PrincipalIsAWSService": false}}),
     ] {
         assert!(caller.may_on_object(Action::GetObject, &readable(condition.clone()), "k"), "{condition}");
     }
