@@ -205,6 +205,17 @@ def test_a_user_who_may_not_read_cannot_lift_the_limit_of_a_public_policy(store,
     assert code_of(s3.put_bucket_policy, Bucket=tenant.bucket, Policy=policy(public)) == "AccessDenied"
 
 
+def test_a_user_who_may_not_read_cannot_delete_the_limit_of_a_public_acl(store, tenant):
+    s3 = denied(tenant, "s3:GetObject").client(store)
+    limit = deny("s3:GetObject", f"arn:aws:s3:::{tenant.bucket}/secret/*", Principal="*")
+    tenant.set_bucket_policy(limit)
+    s3.delete_bucket_policy(Bucket=tenant.bucket)
+    tenant.set_bucket_policy(limit)
+    oss_bucket(store, tenant.bucket, tenant.account).put_bucket_acl("public-read")
+    assert code_of(s3.delete_bucket_policy, Bucket=tenant.bucket) == "AccessDenied"
+    tenant.s3.delete_bucket_policy(Bucket=tenant.bucket)
+
+
 def test_a_new_bucket_is_not_opened_by_a_user_who_may_not_open_objects(store, tenant):
     keys = tenant.user(random_name("user"), allow("s3:*"), deny(["s3:PutBucketPolicy", "s3:PutObjectAcl"]))
     oss = oss_bucket(store, random_name("new"), keys)

@@ -33,16 +33,18 @@ impl<'a> NewSetting<'a> {
     }
 }
 
-/// Checks that `new` gives no outsider a right that the caller is denied.
+/// Checks that `new` gives no outsider a right that the caller is denied. `None` deletes the policy.
 ///
 /// # Errors
 /// `AccessDenied`
 pub(crate) fn require_for_policy(
     exchange: &Exchange,
     bucket: &BucketAccess,
-    new: &BucketPolicy,
+    new: Option<&BucketPolicy>,
 ) -> Result<(), S3Error> {
-    author(exchange, bucket, &[]).require_for_policy(bucket, new).map_err(|missing| refusal("This policy", missing))
+    author(exchange, bucket, &[])
+        .require_for_policy(bucket, new)
+        .map_err(|missing| refusal("This change of the policy", missing))
 }
 
 fn refusal(setting: &str, missing: MissingRight) -> S3Error {

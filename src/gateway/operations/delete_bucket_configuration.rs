@@ -7,7 +7,7 @@ use cairn_s3::operation::{BucketConfiguration, DeleteBucketConfiguration};
 use cairn_s3::response::NoContent;
 
 use super::Serve;
-use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
+use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, require_for_policy, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::bucket_configuration::{
     Change, actions, by_id, inventory, logging, ownership, replication, style, tagging,
@@ -54,6 +54,10 @@ async fn removal(exchange: &Exchange, bucket: &Bucket, delete: &DeleteBucketConf
         }
         BucketConfiguration::Inventory => inventory::removal(exchange, bucket, delete.id.as_deref()).await?,
         BucketConfiguration::OwnershipControls => ownership::removal(bucket),
+        BucketConfiguration::Policy => {
+            require_for_policy(exchange, &bucket.access, None)?;
+            Change::remove(delete.kind)
+        }
         BucketConfiguration::Style => style::removal(bucket, delete.id.as_deref())?,
         BucketConfiguration::Replication => replication::removal(),
         kind => Change::remove(kind),

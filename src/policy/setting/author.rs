@@ -7,7 +7,7 @@ use cairn_types::planted::Bug;
 
 use super::{CommonDenies, Setting};
 use crate::decide::may_be_denied;
-use crate::document::Effect;
+use crate::document::{Effect, Statement};
 use crate::{
     AccessedResource, Action, ActionScope, ActionSet, BucketAccess, BucketPolicy, Ceiling, IdentityPolicy, ObjectState,
     Principal, Question, RequestContext, decide,
@@ -69,31 +69,41 @@ where
 
     /// Checks the statements that `new` adds to the bucket's policy. They must not allow another account, or everybody,
     /// an action that the author's own policies deny. An older statement counts as added for the actions of each `Deny`
-    /// that `new` removes. The old policy's denies do not bind the author, who may remove them.
+    /// that `new` removes. If the bucket's ACL admits others, such a `Deny` counts as an added `Allow`. The old policy's
+    /// denies do not bind the author, who may remove them. `None` deletes the policy.
     ///
     /// # Errors
     /// The first such action.
-    pub fn require_for_policy(&self, bucket: &BucketAccess, new: &BucketPolicy) -> Result<(), MissingRight> {
+    pub fn require_for_policy(&self, bucket: &BucketAccess, new: Option<&BucketPolicy>) -> Result<(), MissingRight> {
         let Some((id, number)) = self.principal.account() else { return Ok(()) };
         let old = bucket.policy.as_ref().map(|old| old.policy().statements()).unwrap_or_default();
         let bucket = BucketAccess { policy: None, ..bucket.clone() };
-        let new = new.policy().statements();
-        let removed = old.iter().filter(|statement| statement.effect == Effect::Deny && !new.contains(statement));
-        let lifted: ActionSet = removed.flat_map(|statement| statement.actions.iter()).collect();
+        let new = new.map(|new| new.policy().statements()).unwrap_or_default();
+        let removed = || old.iter().filter(|statement| statement.effect == Effect::Deny && !new.contains(statement));
+        let lifted: ActionSet = removed().flat_map(|statement| statement.actions.iter()).collect();
         for statement in new.iter().filter(|statement| statement.allows_outsiders(id, number)) {
             let is_new = !old.contains(statement);
             let added = statement.actions.iter().filter(|action| is_new || lifted.contains(*action));
-            let prefixes = statement.resources.key_prefixes(&bucket.name);
-            let whole = statement.resources.may_cover_bucket(&bucket.name).then_some("");
-            for action in added.filter(|action| self.has_deny_for(*action)) {
-                let reached: Vec<&str> = match action.scope() {
-                    ActionScope::Bucket => whole.into_iter().collect(),
-                    ActionScope::Object | ActionScope::OwnedObject => prefixes.iter().map(String::as_str).collect(),
-                    _ => Vec::new(),
-                };
-                for (given, prefix) in given_with(action).flat_map(|given| reached.iter().map(move |it| (given, it))) {
-                    self.forbid(given, &bucket, Reach::Prefix(prefix), CommonDenies::Count)?;
-                }
+            self.forbid_all(added.collect(), statement, &bucket)?;
+        }
+        if bucket.acl.as_ref().is_some_and(|acl| acl.grants_others(&bucket.owner)) {
+            removed().try_for_each(|statement| self.forbid_all(statement.actions, statement, &bucket))?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the author is denied none of `actions` on the resources of `statement`.
+    fn forbid_all(&self, actions: ActionSet, statement: &Statement, bucket: &BucketAccess) -> Result<(), MissingRight> {
+        let prefixes = statement.resources.key_prefixes(&bucket.name);
+        let whole = statement.resources.may_cover_bucket(&bucket.name).then_some("");
+        for action in actions.iter().filter(|action| self.has_deny_for(*action)) {
+            let reached: Vec<&str> = match action.scope() {
+                ActionScope::Bucket => whole.into_iter().collect(),
+                ActionScope::Object | ActionScope::OwnedObject => prefixes.iter().map(String::as_str).collect(),
+                _ => Vec::new(),
+            };
+            for (given, prefix) in given_with(action).flat_map(|given| reached.iter().map(move |it| (given, it))) {
+                self.forbid(given, bucket, Reach::Prefix(prefix), CommonDenies::Count)?;
             }
         }
         Ok(())

@@ -98,7 +98,7 @@ fn a_policy_cannot_give_outsiders_what_its_author_is_denied() {
         policy_of(json!({"Effect": "Allow", "Principal": {"AWS": principal}, "Action": action, "Resource": resource}))
     };
     let is_accepted = |bucket: &BucketAccess, document: &Json| {
-        author(&caller).require_for_policy(bucket, &bucket_policy(document)).is_ok()
+        author(&caller).require_for_policy(bucket, Some(&bucket_policy(document))).is_ok()
     };
     let public = allowing("*", "s3:GetObject", &objects("*"));
     for (document, wanted) in [

@@ -1,16 +1,19 @@
 //! Recognises the grants that GetObjectAcl shows for an object which inherits a public ACL of OSS.
 //!
 //! Tools such as s3cmd read the ACL of an object, and write it to each copy. The inherited grants would then open the
-//! copy in a private bucket, and outlast the bucket's ACL. So the shown document has a mark, and the public grants of a
-//! marked document are never stored.
+//! copy in a private bucket, and outlast the bucket's ACL. So the shown document has a mark, and the inherited grants
+//! of a marked document are never stored.
 
 use cairn_types::s3::{Grant, Group, OssAcl, Permission};
 
-use super::{AccessControlPolicy, ReplacementAcl, RequestedGrantee};
+use super::{AccessControlPolicy, ReplacementAcl, RequestedGrant, RequestedGrantee};
 
 // No stored ACL can have this pair.
 const MARK_GROUP: Group = Group::OssUsers;
 const MARK_PERMISSION: Permission = Permission::ReadAcp;
+/// The grants that inheritance can add to a shown document, each once.
+const SHOWN_GRANTS: [(Group, Permission); 3] =
+    [(MARK_GROUP, MARK_PERMISSION), (Group::AllUsers, Permission::Read), (Group::AllUsers, Permission::Write)];
 
 /// Returns the grant that marks the public grants beside it as inherited.
 pub fn inherited_mark() -> Grant {
@@ -18,11 +21,16 @@ pub fn inherited_mark() -> Grant {
 }
 
 impl AccessControlPolicy {
-    /// Removes the mark and the grants to everybody, if the document has the mark.
+    /// Removes the mark and the inherited grants, if the document has the mark. Grants that a client has added stay.
     #[must_use]
     pub fn without_inherited_grants(mut self) -> Self {
         if self.has_grant(MARK_GROUP, MARK_PERMISSION) {
-            self.grants.retain(|grant| !matches!(grant.grantee, RequestedGrantee::Group(Group::AllUsers | MARK_GROUP)));
+            for (group, permission) in SHOWN_GRANTS {
+                let shown = RequestedGrant { grantee: RequestedGrantee::Group(group), permission };
+                if let Some(position) = self.grants.iter().position(|grant| *grant == shown) {
+                    self.grants.remove(position);
+                }
+            }
         }
         self
     }

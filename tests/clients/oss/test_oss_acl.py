@@ -209,6 +209,17 @@ def test_inherited_grants_that_a_tool_writes_back_open_nothing(store, s3, oss, b
     assert oss.get_object_acl("same").acl == "default"
 
 
+def test_a_public_grant_that_a_client_adds_to_the_inherited_ones_is_stored(store, s3, oss, bucket):
+    at = {"Bucket": bucket, "Key": "logo"}
+    oss.put_bucket_acl("public-read")
+    s3.put_object(**at)
+    shown = s3.get_object_acl(**at)
+    added = {"Grantee": {"Type": "Group", "URI": S3_GROUP}, "Permission": "READ"}
+    s3.put_object_acl(**at, AccessControlPolicy={"Owner": shown["Owner"], "Grants": [*shown["Grants"], added]})
+    oss.put_bucket_acl("private")
+    assert urllib3.request("GET", f"{store.endpoint}/{bucket}/logo").status == 200
+
+
 def test_an_s3_tool_can_write_back_an_acl_of_oss(s3, oss, bucket):
     oss.put_bucket_acl("public-read")
     shown = s3.get_bucket_acl(Bucket=bucket)

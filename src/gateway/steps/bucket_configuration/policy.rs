@@ -49,7 +49,7 @@ pub(crate) async fn change(
 ) -> Result<Change, S3Error> {
     let earlier = stored(authorised.configuration()).unwrap_or_default();
     let (kept, policy) = check_bucket_policy(exchange.gateway.model(), authorised.access(), &earlier, document).await?;
-    require_for_policy(exchange, authorised.access(), &policy)?;
+    require_for_policy(exchange, authorised.access(), Some(&policy))?;
     if policy.tests_address_without_vpc() {
         let bucket = authorised.name().as_str();
         tracing::warn!(
