@@ -30,7 +30,7 @@ pub struct ProviderInfo {
     #[serde(default)]
     pub console_roles: Vec<String>,
     /// Whether this region may call the provider at any address, because an administrator has set it.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ignores_outbound_allow: bool,
 }
 

@@ -218,7 +218,7 @@ def test_a_default_role_does_not_open_the_network_to_the_provider_of_a_tenant(st
     create_through_iam(web.iam, provider, authority)
     shown = web.admin("provider", "set", provider.url, "--default-role", "web")
     assert_not_called(web, provider)
-    assert not shown["ignores_outbound_allow"]
+    assert "ignores_outbound_allow" not in shown
 
 
 def test_an_administrator_can_set_a_provider_through_iam(store, provider, authority):
@@ -234,7 +234,7 @@ def test_the_exemption_and_the_new_claims_wait_for_the_end_of_the_upgrade(own_se
     restore(own_server, FOLDER / "format-2")
     web = WebTenant(own_server.start(), provider, authority)
     assert_not_called(web, provider)
-    assert not web.admin("provider", "set", provider.url)["ignores_outbound_allow"]
+    assert "ignores_outbound_allow" not in web.admin("provider", "set", provider.url)
     condition = {"StringLike": {f"{provider.name}:email": "*@example.org"}}
     statement = allow("s3:GetObject", web.objects, Condition=condition)
     trust = trusting(web.provider_arn, "sts:*", "Federated", Condition=condition)
