@@ -207,11 +207,14 @@ def test_the_report_names_the_requests_that_are_decided_differently(migrate, cai
         ("uploads with tags", "put_object", at | {"Key": "b", "Tagging": "a=b"}, [200, 403]),
         ("copy of a tagged object", "copy_object", at | {"CopySource": f"{bucket}/tagged"}, [200, 403]),
         ("ListBuckets", "list_buckets", {}, [200, 403]),
-        ("CreateBucket", "create_bucket", {"Bucket": f"{bucket}-2", "ACL": "private"}, [200, 403]),
         ("DeleteObjectVersion", "delete_object", at | {"Key": "tagged", "VersionId": version}, [403, 204]),
     ]:
         answers = [status(getattr(user.client(store), operation), **arguments) for store in (minio, cairn)]
         assert answers == expected and note in notes, note
+    for acl in ("private", "public-read"):
+        new = {"Bucket": f"{bucket}-{acl}", "ACL": acl}
+        assert [status(user.client(store).create_bucket, **new) for store in (minio, cairn)] == [200, 200]
+    assert "CreateBucket" not in notes
 
 
 @pytest.mark.parametrize("prefix", ["", "/p/"])

@@ -16,11 +16,10 @@ pub(super) const IGNORE_ACLS_TAG: &str = "ignore-acls";
 const PRIVATE_ACLS: [&str; 3] = ["bucket-owner-full-control", "bucket-owner-read", "private"];
 
 /// A policy that allows the first action without the second one gets the note.
-const NOTES: [(Action, Action, &str); 5] = [
+const NOTES: [(Action, Action, &str); 4] = [
     (Action::PutObject, Action::PutObjectAcl, "an upload with an ACL that shares needs s3:PutObjectAcl here"),
     (Action::PutObject, Action::PutObjectTagging, "an upload with tags needs s3:PutObjectTagging here"),
     (Action::GetObject, Action::GetObjectTagging, "a copy of a tagged object needs s3:GetObjectTagging here"),
-    (Action::CreateBucket, Action::PutBucketAcl, "CreateBucket with an ACL that shares needs s3:PutBucketAcl here"),
     (Action::DeleteObjectVersion, Action::DeleteObject, "s3:DeleteObjectVersion works without s3:DeleteObject here"),
 ];
 
