@@ -110,6 +110,9 @@ pub const STRICT_IDS_FORMAT: FormatNumber = FormatNumber(3);
 /// From this format on, the settings of the LDAP directory can name several servers.
 pub const LDAP_SERVERS_FORMAT: FormatNumber = FormatNumber(3);
 
+/// From this format on, the cluster remembers its doubts: the partners that a copy has used, and the trusted time.
+pub const DOUBTS_FORMAT: FormatNumber = FormatNumber(3);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

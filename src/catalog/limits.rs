@@ -215,6 +215,12 @@ pub const BUCKETS_FORGOTTEN_MAX: usize = 512;
 /// Maximum number of disks in one [`NoteDisks`](crate::command::NoteDisks).
 pub const DISKS_NOTED_MAX: usize = 1_024;
 
+/// Maximum number of contested partners. It exceeds the number of tiers and linked regions that a cluster can have.
+pub const CONTESTS_MAX: usize = 64;
+
+/// Maximum length of the name and of the evidence in a contest. Every process reads the whole list every few seconds.
+pub const EVIDENCE_BYTES_MAX: usize = 256;
+
 /// Maximum number of revoked certificates in a cluster. Every process reads the whole list every few seconds, and this
 /// limit keeps the list within 50 KB.
 pub const REVOKED_CERTIFICATES_MAX: usize = 1_024;

@@ -9,7 +9,7 @@ use cairn_catalog::command::{AdvanceReader, RemoveReader};
 use cairn_catalog::limits::LANES;
 use cairn_catalog::query::{FollowFeed, ListedReader};
 use cairn_catalog::rows::ReaderKind;
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, record_configuration};
 use cairn_model::Model;
 use cairn_replication::limits::UNUSED_READER_WAIT;
@@ -59,6 +59,7 @@ impl Job for UpkeepJob {
             retry_pause: UPKEEP_PAUSE,
             overdue_after: HOLD_REPORTED_AFTER,
             busy_percent: 50,
+            in_doubt: InDoubt::GoesOn { why: "it keeps the readers of the rules, so that no event is missed" },
         }
     }
 

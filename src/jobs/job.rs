@@ -41,6 +41,19 @@ pub struct Plan {
     pub overdue_after: Duration,
     /// The share of the time in which the job works if it calls [`Pass::rest`], from 1 to 100.
     pub busy_percent: u32,
+    pub in_doubt: InDoubt,
+}
+
+/// Says what a job does while a restore or a recovery is unfinished.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum InDoubt {
+    /// No pass begins.
+    Waits,
+    /// Passes go on. A step that deletes data, or changes anything outside the cluster, still needs a permit.
+    GoesOn {
+        /// The reason why this is safe, and useful.
+        why: &'static str,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -28,7 +28,7 @@ mod tests;
 
 pub use assignment::Assignment;
 pub use inquiry::{Inquiry, NamedSource, ProblemSource};
-pub use job::{Job, JobError, Plan, RunsOn};
+pub use job::{InDoubt, Job, JobError, Plan, RunsOn};
 pub use overview::{JobState, JobStatus, Overview, job_reports};
 pub use pass::{Pass, Place};
 pub use problem::{Problem, ProblemKind, Scope};

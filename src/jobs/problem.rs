@@ -129,6 +129,12 @@ problem_kinds! {
     UpgradeUnfinished "upgrade_unfinished" Other 2_880,
     ClockDrifts "clock_drifts" Other 0,
     AccessLogLosesLines "access_log_loses_lines" Other 0,
+    /// Another cluster with this id has used a tier, a link or the place of the backups.
+    Contested "contested" Other 0,
+    /// The clock has jumped ahead, so deletion by date waits.
+    ClockJumped "clock_jumped" Other 0,
+    /// The cluster is a copy that changes nothing outside itself.
+    Rehearsal "rehearsal" Notice 0,
     TaskPanicked "task_panicked" Other 0,
 }
 

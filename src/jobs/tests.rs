@@ -50,7 +50,16 @@ impl ProblemSource for Probe {
 impl Job for Probe {
     fn plan(&self) -> Plan {
         let (pause, overdue_after, runs_on) = (Duration::from_secs(15), Duration::from_secs(60), self.runs_on);
-        Plan { name: NAME, runs_on, first_pause: pause, pause, retry_pause: pause, overdue_after, busy_percent: 100 }
+        Plan {
+            name: NAME,
+            runs_on,
+            first_pause: pause,
+            pause,
+            retry_pause: pause,
+            overdue_after,
+            busy_percent: 100,
+            in_doubt: crate::InDoubt::Waits,
+        }
     }
 
     #[boxed]

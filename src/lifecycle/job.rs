@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cairn_bucket_logs::BucketLogs;
 use cairn_inventory::Inventory;
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, any_bucket_has_rules};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, any_bucket_has_rules};
 use cairn_model::Model;
 use cairn_model::other_regions::OtherRegions;
 use cairn_runtime::{boxed, gauges};
@@ -130,6 +130,7 @@ impl Job for WalkJob {
             retry_pause: self.timing.look_pause(),
             overdue_after: OVERDUE_AFTER,
             busy_percent: BUSY_PERCENT,
+            in_doubt: InDoubt::Waits,
         }
     }
 

@@ -31,6 +31,7 @@ pub mod limits;
 mod log;
 mod network;
 mod node;
+mod permit;
 pub mod quota;
 mod raft;
 pub mod rates;
@@ -54,6 +55,7 @@ pub use node::{
     StartError, StoppedLog, StoppedMember, begin_alone, examine_member, give_up_members, preview_recovery,
     read_identity, recover, recover_shards, root_voters,
 };
+pub use permit::{DeletionPermit, Doubt, Doubts, NoPermit, OutsidePermit, Partner};
 pub use raft::{
     AppendAnswer, AppendCall, EntryRecord, LogIdRecord, MembershipRecord, PayloadRecord, SenderStart,
     StoredMembershipRecord, VoteAnswer, VoteCall, VoteRecord, VoterSet,

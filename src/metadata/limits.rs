@@ -396,3 +396,7 @@ pub const FORECAST_WAIT_MAX: Duration = Duration::from_secs(2);
 pub const QUOTA_HINT_AGE_MAX: Duration = Duration::from_secs(5);
 /// Number of buckets for which a process remembers that; each takes about 50 bytes.
 pub const QUOTA_HINTS_MAX: usize = 16_384;
+
+/// Time for which a read that found no doubt allows changes outside the cluster. It spares the root shard a read for
+/// each batch of events. A restore stops the metadata for longer, so no such read outlives one.
+pub const DOUBTS_AGE_MAX: Duration = Duration::from_secs(1);

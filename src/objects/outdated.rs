@@ -17,7 +17,7 @@ use std::sync::Arc;
 use cairn_catalog::query::{ListRuns, ListedRun, RunBlobs};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, Route};
 use cairn_placement::ClusterMap;
 use cairn_placement::limits::MISSING_DISKS_MAX_DIVISOR;
@@ -49,6 +49,7 @@ impl Job for ReencodeJob {
             retry_pause: REENCODE_INTERVAL,
             overdue_after: REENCODE_OVERDUE_AFTER,
             busy_percent: REENCODE_BUSY_PERCENT,
+            in_doubt: InDoubt::GoesOn { why: "it saves blobs that are in danger, and deletes no fragment" },
         }
     }
 

@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use cairn_http_client::BodyError;
+use cairn_metadata::OutsidePermit;
 use cairn_s3::auth::uri_encode;
 use cairn_s3::checksum::Md5Digest;
 use futures::stream::BoxStream;
@@ -42,6 +43,11 @@ impl<'a> Call<'a> {
             headers: Vec::new(),
             body: Payload::Whole(Bytes::new()),
         }
+    }
+
+    /// Begins a PUT, a POST or a DELETE.
+    pub fn change(_permit: &OutsidePermit, method: Method, key: &'a str) -> Self {
+        Self::new(method, key)
     }
 
     /// Adds a parameter. A sub-resource such as `tagging` has an empty value.

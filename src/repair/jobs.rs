@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_catalog::command::SWEEP_JOB;
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::boxed;
 use cairn_types::NodeId;
 use futures::lock::Mutex;
@@ -33,10 +33,19 @@ impl Collector {
     }
 
     /// The speed of both jobs is set by `fragments_per_second`, so they need no rest.
-    fn plan(&self, name: &'static str, runs_on: RunsOn, longest_pass: Duration) -> Plan {
+    fn plan(&self, name: &'static str, runs_on: RunsOn, longest_pass: Duration, in_doubt: InDoubt) -> Plan {
         let pause = self.0.settings.interval;
         let overdue_after = pause.saturating_add(longest_pass).saturating_mul(OVERDUE_TURNS);
-        Plan { name, runs_on, first_pause: pause, pause, retry_pause: pause, overdue_after, busy_percent: 100 }
+        Plan {
+            name,
+            runs_on,
+            first_pause: pause,
+            pause,
+            retry_pause: pause,
+            overdue_after,
+            busy_percent: 100,
+            in_doubt,
+        }
     }
 }
 
@@ -54,7 +63,8 @@ impl ProblemSource for GarbageJob {
 
 impl Job for GarbageJob {
     fn plan(&self) -> Plan {
-        self.collector.plan("collect", RunsOn::OldestGateway, GARBAGE_TURN_MAX)
+        let in_doubt = InDoubt::GoesOn { why: "it also notes which blobs are whole again" };
+        self.collector.plan("collect", RunsOn::OldestGateway, GARBAGE_TURN_MAX, in_doubt)
     }
 
     #[boxed]
@@ -93,7 +103,7 @@ impl ProblemSource for SweepJob {
 
 impl Job for SweepJob {
     fn plan(&self) -> Plan {
-        self.collector.plan(SWEEP_JOB, RunsOn::EachStorageNode, SWEEP_TURN_MAX)
+        self.collector.plan(SWEEP_JOB, RunsOn::EachStorageNode, SWEEP_TURN_MAX, InDoubt::Waits)
     }
 
     #[boxed]

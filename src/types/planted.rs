@@ -134,10 +134,18 @@ pub enum Bug {
     ReplicationLiftsDeny,
     /// A mirror rule stores its copies although the bucket's policy denies the write.
     MirrorIgnoresDeny,
+    /// A migration that a restore has revived follows its source again.
+    MigrationResumedByRestore,
+    /// The copy of a carried account follows its home, although the home has gone back to an older state.
+    OlderHomeFollowed,
+    /// A cluster changes a tier without a look at the tier's owner record.
+    TierOwnerIgnored,
+    /// Deletion by date trusts a clock that has jumped ahead.
+    ClockJumpTrusted,
 }
 
 impl Bug {
-    pub const ALL: [Self; 53] = [
+    pub const ALL: [Self; 57] = [
         Self::TokenOutlivesRole,
         Self::LockIgnored,
         Self::OrderByClock,
@@ -191,6 +199,10 @@ impl Bug {
         Self::ObjectAclGivesWriting,
         Self::ReplicationLiftsDeny,
         Self::MirrorIgnoresDeny,
+        Self::MigrationResumedByRestore,
+        Self::OlderHomeFollowed,
+        Self::TierOwnerIgnored,
+        Self::ClockJumpTrusted,
     ];
 
     /// Returns whether this bug is active on this thread, or in the whole process.

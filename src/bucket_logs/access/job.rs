@@ -1,7 +1,7 @@
 //! The job `log-targets`: names the buckets whose logs cannot be delivered. Each gateway has its own lines, so one
 //! gateway asks the targets on behalf of all.
 
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_logs};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_logs};
 use cairn_runtime::boxed;
 use cairn_s3::logging::DOCUMENT;
 
@@ -30,6 +30,7 @@ impl Job for TargetCheckJob {
             retry_pause: pause,
             overdue_after: OVERDUE_AFTER,
             busy_percent: 20,
+            in_doubt: InDoubt::GoesOn { why: "it only reads" },
         }
     }
 

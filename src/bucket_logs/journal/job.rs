@@ -6,7 +6,9 @@ use std::time::Duration;
 use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::ReaderKind;
 use cairn_jobs::limits::PROBLEMS_PER_SOURCE_MAX;
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemKind, ProblemSource, RunsOn, buckets_with_logs};
+use cairn_jobs::{
+    InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemKind, ProblemSource, RunsOn, buckets_with_logs,
+};
 use cairn_metadata::MetadataError;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, CanonicalId, ConfigVersion};
@@ -142,6 +144,7 @@ impl Job for JournalJob {
             retry_pause: RETRY_PAUSE,
             overdue_after: OVERDUE_AFTER,
             busy_percent: 100,
+            in_doubt: InDoubt::GoesOn { why: "it only adds objects" },
         }
     }
 

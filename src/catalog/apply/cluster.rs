@@ -1,5 +1,5 @@
 //! Applies the root shard's commands about the whole cluster: creating it, replacing its maps, revoking a certificate,
-//! changing the cluster key, and finishing a restore.
+//! changing the cluster key, contesting a partner, and finishing a restore.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +9,14 @@ use cairn_types::{DiskId, Epoch, NodeId};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::{access_key, account};
-use crate::command::{InitCluster, RevokeCertificate, SetClusterKeys, SetMaps};
+use crate::command::{InitCluster, RevokeCertificate, SetClusterKeys, SetContest, SetMaps};
 use crate::keys::{account_key, cluster_key, map_key};
-use crate::limits::{CLUSTER_KEYS_BYTES_MAX, DOCUMENT_BYTES_MAX, REVOKED_CERTIFICATES_MAX, SERIAL_BYTES_MAX};
+use crate::limits::{
+    CLUSTER_KEYS_BYTES_MAX, CONTESTS_MAX, DOCUMENT_BYTES_MAX, EVIDENCE_BYTES_MAX, REVOKED_CERTIFICATES_MAX,
+    SERIAL_BYTES_MAX,
+};
 use crate::reply::Refusal;
-use crate::rows::{AccessKeyRow, AccountRow, ClusterRow, MapRow};
+use crate::rows::{AccessKeyRow, AccountRow, ClusterRow, Contest, MapRow};
 use crate::state::CatalogRead;
 
 /// Creates the cluster with its root account.
@@ -95,6 +98,25 @@ pub(super) fn set_keys<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetCl
     }
     let keys = Some(command.keys.clone());
     draft.put(cluster_key(), &ClusterRow { cluster_key_id: command.present.clone(), keys, ..row });
+    Ok(())
+}
+
+/// Begins or ends the contest for a partner. A contest keeps its first evidence.
+pub(super) fn set_contest<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetContest) -> Result<(), Halt> {
+    let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
+    let position = row.contests.iter().position(|contest| contest.kind == command.kind && contest.name == command.name);
+    match (position, command.evidence.clone()) {
+        (Some(_), Some(_)) | (None, None) => return Ok(()),
+        (Some(position), None) => drop(row.contests.remove(position)),
+        (None, Some(evidence)) => {
+            if row.contests.len() >= CONTESTS_MAX || command.name.len().max(evidence.len()) > EVIDENCE_BYTES_MAX {
+                return refuse(Refusal::OutOfBounds);
+            }
+            let name = command.name.clone();
+            row.contests.push(Contest { kind: command.kind, name, since: draft.now, evidence, ..Contest::default() });
+        }
+    }
+    draft.put(cluster_key(), &row);
     Ok(())
 }
 

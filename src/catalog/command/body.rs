@@ -20,7 +20,7 @@ use super::job::{OrderJob, PutJobPlace, ReportJob};
 use super::lifecycle::{ChangeClasses, ExpireUploads, ExpireVersions};
 use super::members::{
     HoldNode, InitCluster, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode, RevokeCertificate, SetClusterKeys,
-    SetDiskState, SetMaps, SetNodeState,
+    SetContest, SetDiskState, SetMaps, SetNodeState,
 };
 use super::metering::{AddUsage, DropUsage, RecordStorage, SealUsage, SetRateLimit};
 use super::multipart::{AbortUpload, CompleteUpload, CreateUpload, PublishPart};
@@ -422,6 +422,11 @@ commands! {
             shard: Root, session: Optional, format: KEY_ROTATION_FORMAT, roles: [Gateway, Operator],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: cluster::set_keys;
+
+        200 => SetContest(SetContest),
+            shard: Root, session: Optional, format: DOUBTS_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: cluster::set_contest;
 
         70 => OpenSession(OpenSession),
             // `cairn admin root-key` opens a session to replace an access key.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_types::record::record;
 use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, NodeState, RegionNumber, UnixMillis};
 
-use crate::rows::{AccessKeyRow, AccountRow, ClusterKeys, DiskState, MapKind, NodeProfile};
+use crate::rows::{AccessKeyRow, AccountRow, ClusterKeys, DiskState, MapKind, NodeProfile, PartnerKind};
 
 record! {
     /// For the root shard: creates the cluster with its first account and access key. Refused if the shard already
@@ -171,5 +171,16 @@ record! {
         1 => pub present: Bytes,
         /// Its version must be one above the stored one.
         2 => pub keys: ClusterKeys,
+    }
+}
+
+record! {
+    /// For the root shard: begins or ends the contest for a partner. A retry does nothing.
+    #[derive(Eq)]
+    pub struct SetContest {
+        1 => pub kind: PartnerKind,
+        2 => pub name: String,
+        /// The finding that begins the contest. `None` ends the contest.
+        3 => pub evidence: Option<String>,
     }
 }

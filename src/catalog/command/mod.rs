@@ -59,7 +59,7 @@ pub use lifecycle::{
 };
 pub use members::{
     DiskNote, HoldNode, InitCluster, MapChange, NoteDisks, RecordGeneration, RegisterDisk, RegisterNode,
-    RevokeCertificate, SetClusterKeys, SetDiskState, SetMaps, SetNodeState,
+    RevokeCertificate, SetClusterKeys, SetContest, SetDiskState, SetMaps, SetNodeState,
 };
 pub use metering::{AddUsage, CountList, DropUsage, RecordStorage, SealUsage, SetRateLimit};
 pub use multipart::{AbortUpload, CompleteUpload, CreateUpload, ListedPart, PublishPart};

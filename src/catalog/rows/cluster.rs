@@ -7,6 +7,7 @@ use cairn_types::record::{record, record_enum};
 use cairn_types::{CanonicalId, ClusterId, DiskId, Epoch, Generation, NodeId, NodeState, RegionNumber, UnixMillis};
 
 use super::cluster_keys::ClusterKeys;
+use super::contest::Contest;
 use super::shard::ReleaseInfo;
 
 record! {
@@ -32,6 +33,8 @@ record! {
         10 => pub restore: Option<ClusterRestore>,
         /// The other cluster keys. Absent until the first rotation or replacement of the key begins.
         11 => pub keys: Option<ClusterKeys>,
+        /// The partners that another cluster with this id has used.
+        12 => pub contests: Vec<Contest>,
     }
 }
 

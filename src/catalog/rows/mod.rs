@@ -8,6 +8,7 @@ mod bucket;
 mod checksum;
 mod cluster;
 mod cluster_keys;
+mod contest;
 mod encryption;
 mod feed;
 mod garbage;
@@ -45,6 +46,7 @@ pub use cairn_types::{FragmentSet, GroupCount};
 pub use checksum::{Checksum, ChecksumForm, ChecksumOrigin, SecretChecksums};
 pub use cluster::{ClusterRestore, ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow};
 pub use cluster_keys::{ClusterKeys, EarlierKey, KeyHolder, NextKey};
+pub use contest::{Contest, PartnerKind};
 pub use encryption::{
     Encryption, EncryptionMode, KMS_KEY_KIND, KMS_SERVICE_KIND, KmsKey, KmsKeyState, KmsKeyVersion, TransitKey,
     TransitLogin, TransitService,

@@ -42,6 +42,7 @@ pub use self::backup::{BackupHeader, BackupPiece, BackupSource};
 use self::leaders::Leaders;
 use self::slow_leader::LeaderChecks;
 use crate::error::MetadataError;
+use crate::permit::RecentDoubts;
 use crate::service::{
     Answered, Directory, Health, MetadataService, NodeStatus, RenewAnswer, RenewCall, ReportAnswer, ReportCall,
     ServiceError,
@@ -57,6 +58,7 @@ struct State {
     leaders: Leaders,
     leader_checks: LeaderChecks,
     map: Mutex<Option<Arc<ShardMap>>>,
+    doubts: RecentDoubts,
 }
 
 /// Address of a call: a shard, or a key whose shard is looked up.
@@ -105,7 +107,12 @@ impl MetadataClient {
             leaders: Leaders::default(),
             leader_checks: LeaderChecks::default(),
             map: Mutex::default(),
+            doubts: RecentDoubts::default(),
         }))
+    }
+
+    pub(crate) fn recent_doubts(&self) -> &RecentDoubts {
+        &self.0.doubts
     }
 
     pub fn directory(&self) -> &Directory {

@@ -19,7 +19,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::SOURCE_DOCUMENT;
 use cairn_imports::ImportError;
 use cairn_imports::progress::{Holder, JOB};
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_document};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn, buckets_with_document};
 use cairn_metadata::MetadataError;
 use cairn_model::Model;
 use cairn_model::admin::AdminError;
@@ -69,6 +69,7 @@ impl Job for MigrateJob {
             retry_pause: 2 * LOOK_PAUSE,
             overdue_after: OVERDUE_AFTER,
             busy_percent: 100,
+            in_doubt: InDoubt::Waits,
         }
     }
 

@@ -9,7 +9,7 @@ use cairn_catalog::query::{FindIdentityDocument, ListIdentityDocuments};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row, TransitKey};
 use cairn_encryption::{KeyRing, UnwrapError, WrappingKey};
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, WriterSession};
 use cairn_runtime::{Context, boxed};
 use cairn_types::{AccountId, UnixMillis};
@@ -450,6 +450,7 @@ impl Job for KeyDeletionJob {
             retry_pause: KEY_DELETION_PAUSE,
             overdue_after: KEY_DELETION_OVERDUE_AFTER,
             busy_percent: 100,
+            in_doubt: InDoubt::Waits,
         }
     }
 

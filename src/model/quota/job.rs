@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use cairn_catalog::format::QUOTA_FORMAT;
 use cairn_catalog::query::{ListAccounts, ListBuckets};
 use cairn_catalog::rows::{Quota, QuotaHolder};
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, Route, quota};
 use cairn_runtime::boxed;
 use cairn_types::{ErrorKind, HasKind, ShardId};
@@ -36,6 +36,7 @@ impl Job for QuotaJob {
             retry_pause: QUOTA_CHECK_PAUSE,
             overdue_after: QUOTA_CHECK_OVERDUE_AFTER,
             busy_percent: 100,
+            in_doubt: InDoubt::GoesOn { why: "quotas must hold for the writes of clients" },
         }
     }
 

@@ -11,7 +11,7 @@ use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
 use cairn_catalog::query::{GetUsagePeriods, ListUsageLines};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{Hour, PendingPeriod, UsageLine, UsagePeriod};
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::boxed;
 
@@ -42,6 +42,7 @@ impl Job for UsageJob {
             retry_pause: Duration::from_secs(60),
             overdue_after: Duration::from_secs(6 * 3_600),
             busy_percent: 100,
+            in_doubt: InDoubt::GoesOn { why: "usage must be counted" },
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cairn_admin_listener::BackupLine;
 use cairn_config::BackupTo;
-use cairn_jobs::{Inquiry, Job, JobError, JobState, Pass, Plan, Problem, ProblemKind, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, JobState, Pass, Plan, Problem, ProblemKind, ProblemSource, RunsOn};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::UnixMillis;
 
@@ -26,6 +26,7 @@ impl Job for Backups {
             // old backup itself.
             overdue_after: Duration::MAX,
             busy_percent: 50,
+            in_doubt: InDoubt::Waits,
         }
     }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use cairn_catalog::format::SHARED_REMOVALS_FORMAT;
 use cairn_catalog::query::{Exported, ListedRemoval, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName};
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::boxed;
 use cairn_types::{ShardId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -50,6 +50,7 @@ impl Job for JanitorJob {
             retry_pause: DUE_SEARCH_PAUSE,
             overdue_after: 3 * JANITOR_PERIOD,
             busy_percent: 100,
+            in_doubt: InDoubt::Waits,
         }
     }
 

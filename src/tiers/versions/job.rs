@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ErrorKind, HasKind};
@@ -104,6 +104,7 @@ impl Job for TierJob {
             retry_pause: CHORE_PAUSE,
             overdue_after: AUDIT_PAUSE,
             busy_percent: 100,
+            in_doubt: InDoubt::Waits,
         }
     }
 

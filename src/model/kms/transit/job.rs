@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_jobs::{Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::boxed;
 use futures::future::join_all;
 
@@ -30,6 +30,7 @@ impl Job for ServiceCheckJob {
             retry_pause: TRANSIT_CHECK_PAUSE,
             overdue_after: TRANSIT_CHECK_OVERDUE_AFTER,
             busy_percent: 100,
+            in_doubt: InDoubt::GoesOn { why: "it only reads" },
         }
     }
 
