@@ -44,9 +44,9 @@ pub use procedures::{
     ClusterKeyState, EndOldSessions, KeyChanger, ShowClusterKey,
 };
 pub use procedures::{
-    AddMetadataNode, CheckRestore, CollectNow, FinishRestore, JobLine, JobList, ListJobs, LostLine, MetadataNodes,
-    MetadataPlace, PauseJob, ProcedureError, ProcessParts, ReadBackup, RemoveMetadataNode, RestoreReport, ResumeJob,
-    RunJob, Verify,
+    AddMetadataNode, CheckRestore, CollectNow, ContestedKind, ContestedPartner, FinishRestore, JobLine, JobList,
+    ListJobs, LostLine, MetadataNodes, MetadataPlace, PauseJob, ProcedureError, ProcessParts, ReadBackup,
+    RemoveMetadataNode, RestoreOutlook, RestoreReport, ResumeJob, RunJob, ShowRestoreOutlook, Verify,
 };
 pub use route::AdminOperation;
 pub use router::AdminRouter;

@@ -2,7 +2,7 @@
 //! come from this table. [`crate::route`] explains the columns.
 
 use cairn_admin::{
-    account, class, disk, domain, explain, group, identity_import, key, key_import, kms, kms_service, ldap, limit,
+    account, class, clock, disk, domain, explain, group, identity_import, key, key_import, kms, kms_service, ldap, limit,
     metering, node, origin, policy, provider, quota, remote, role, target, tier, user,
 };
 use cairn_events::backlog;
@@ -284,6 +284,12 @@ routes! {
         /// Lists the present storage of each bucket.
         POST "/admin/v1/usage/storage", Viewer, Perform(metering::ListStorage);
     }
+    "Clock" {
+        /// Shows whether a clock has jumped ahead, and the time that deletion by date uses.
+        POST "/admin/v1/clock/status", Viewer, Perform(clock::ShowClock);
+        /// Trusts the clock of this process. Everything that is due by that clock is deleted.
+        POST "/admin/v1/clock/accept", Administrator, Perform(clock::AcceptClock);
+    }
     "Nodes" {
         /// Announces a maintenance window for a node.
         POST "/admin/v1/node/hold", Administrator, Perform(node::HoldNode);
@@ -337,6 +343,8 @@ routes! {
         POST "/admin/v1/metadata/backup", Administrator, Procedure(procedures::ReadBackup);
         /// Does one step of comparing restored metadata with the disks.
         POST "/admin/v1/metadata/check-restore", Administrator, Procedure(procedures::CheckRestore);
+        /// Lists the work that each job and each bucket's rules take up once the restore is finished.
+        POST "/admin/v1/metadata/restore-outlook", Administrator, Procedure(procedures::ShowRestoreOutlook);
         /// Finishes a restore, so that unused data is deleted again.
         POST "/admin/v1/metadata/finish-restore", Administrator, Procedure(procedures::FinishRestore);
     }

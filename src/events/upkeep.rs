@@ -59,7 +59,7 @@ impl Job for UpkeepJob {
             retry_pause: UPKEEP_PAUSE,
             overdue_after: HOLD_REPORTED_AFTER,
             busy_percent: 50,
-            in_doubt: InDoubt::GoesOn { why: "it keeps the readers of the rules, so that no event is missed" },
+            in_doubt: InDoubt::Waits,
         }
     }
 
@@ -73,6 +73,11 @@ impl Job for UpkeepJob {
             }
         }
         Ok(found?)
+    }
+
+    #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
     }
 
     #[boxed]

@@ -2,6 +2,7 @@
 
 use cairn_catalog::reply::ImportOutcome;
 use cairn_catalog::rows::{ObjectLock, ObjectMeta, Stamps, VersionRow, VersionState};
+use cairn_metadata::DeletionPermit;
 use cairn_objects::{ArrivingBytes, ImportRequest};
 use cairn_runtime::boxed;
 use cairn_sources::{Entry, ObjectHead, ObjectName, SourceError};
@@ -19,7 +20,7 @@ impl Importer {
     /// Removes the copies whose originals are gone, and returns their number. A new listing shows that the source's
     /// bucket still exists. It is also the only witness for a delete marker, which HEAD calls missing in any case.
     #[boxed]
-    pub async fn remove(&self, sides: &KeySides) -> Result<u64, ImportError> {
+    pub async fn remove(&self, permit: &DeletionPermit, sides: &KeySides) -> Result<u64, ImportError> {
         if self.plan(sides).removals() == 0 {
             return Ok(0);
         }
@@ -36,7 +37,8 @@ impl Importer {
             if !self.is_gone(&key, row, &sides.entries).await? {
                 break;
             }
-            let outcome = self.model().objects().remove_import(&view, &key, row.order, self.migration().id).await?;
+            let outcome =
+                self.model().objects().remove_import(permit, &view, &key, row.order, self.migration().id).await?;
             removed += u64::from(outcome == ImportOutcome::Removed);
         }
         Ok(removed)

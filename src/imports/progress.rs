@@ -167,6 +167,8 @@ record! {
         19 => pub proof: Bytes,
         /// Whether a pass has found a difference since that comparison.
         20 => pub is_proof_outdated: bool,
+        /// Whether even one removal waits for the operator. Set when a suspended migration is resumed.
+        21 => pub holds_all_removals: bool,
     }
 }
 

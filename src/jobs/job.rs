@@ -17,6 +17,11 @@ pub trait Job: ProblemSource {
     #[boxed]
     async fn has_work(&self) -> Result<bool, JobError>;
 
+    /// Describes the work that the job takes up once a restore is finished, for the operator who finishes it. Each text
+    /// begins with a verb. The rules of single buckets are left out, because each bucket describes its own.
+    #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError>;
+
     /// Runs one pass.
     ///
     /// # Cancel safety

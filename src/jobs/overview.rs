@@ -15,7 +15,7 @@ use crate::inquiry::{ask, unknown};
 use crate::limits::{
     FAILED_BUCKETS_MAX, HAS_WORK_WAIT_MAX, IDLE_REPORT_PAUSE, RUNNING_SILENCE_MAX, START_GRACE, UNUSED_AGE_MAX,
 };
-use crate::{Job, JobError, NamedSource, Plan, Problem, RunsOn, deadline, has_job_rows};
+use crate::{InDoubt, Job, JobError, NamedSource, Plan, Problem, RunsOn, deadline, has_job_rows};
 
 /// Shows the state of all jobs of the cluster.
 pub struct Overview {
@@ -35,6 +35,8 @@ pub enum JobState {
     Unused,
     /// The job has work, but no replicator runs.
     NoReplicator,
+    /// The job waits until a restore or a recovery is finished.
+    Held,
     Running,
     /// The last pass of a worker has failed, as a whole or for some buckets.
     Failed,
@@ -71,8 +73,14 @@ struct Need {
     workers: usize,
     /// When the workers were first seen in their present number. A worker without a report is late from then on.
     workers_since: UnixMillis,
-    /// When the job was first seen with work again. The time before does not count as a delay.
+    /// When the job was first seen with work again, or last seen held. The time before does not count as a delay.
     work_since: UnixMillis,
+}
+
+#[derive(Clone, Copy)]
+struct ClusterFacts {
+    has_replicator: bool,
+    is_in_doubt: bool,
 }
 
 /// The facts from which the status of one job follows.
@@ -81,6 +89,7 @@ struct Facts {
     orders: JobRow,
     need: Need,
     has_replicator: bool,
+    is_held: bool,
     /// Whether the job has had time for a pass since this process started. The whole cluster may have been off.
     had_time: bool,
     /// One report for each present worker; an empty one if the worker has stored none.
@@ -117,6 +126,18 @@ impl Overview {
         futures::future::join_all(asked).await.concat()
     }
 
+    /// Returns the [next steps](Job::next_steps) of all jobs that have work, each with the name of its job.
+    #[boxed]
+    pub async fn next_steps(&self) -> Result<Vec<(&'static str, String)>, JobError> {
+        let mut steps = Vec::new();
+        for job in &self.jobs {
+            if job.has_work().await? {
+                steps.extend(job.next_steps().await?.into_iter().map(|step| (job.plan().name, step)));
+            }
+        }
+        Ok(steps)
+    }
+
     /// Returns the status of every job; nothing before format 2.
     pub async fn list(&self) -> Result<Vec<JobStatus>, MetadataError> {
         self.collect(Duration::ZERO).await
@@ -136,8 +157,10 @@ impl Overview {
         let orders = client.query(Route::ROOT, GetJobOrders, until).await?;
         let sessions = client.query(Route::ROOT, GetOpenSessions, until).await?.sessions;
         let has_replicator = sessions.iter().any(|session| session.row.purpose == self.replicator_purpose);
+        let is_in_doubt = client.doubts(until).await?.about_deletion().is_some();
+        let cluster = ClusterFacts { has_replicator, is_in_doubt };
         let statuses =
-            self.jobs.iter().map(|job| self.status(&**job, orders.of(job.plan().name), has_replicator, unused_age_max));
+            self.jobs.iter().map(|job| self.status(&**job, orders.of(job.plan().name), cluster, unused_age_max));
         futures::future::try_join_all(statuses.collect::<Vec<_>>()).await
     }
 
@@ -145,7 +168,7 @@ impl Overview {
         &self,
         job: &dyn Job,
         orders: JobRow,
-        has_replicator: bool,
+        cluster: ClusterFacts,
         unused_age_max: Duration,
     ) -> Result<JobStatus, MetadataError> {
         let (plan, clock) = (job.plan(), &self.client.context().clock);
@@ -156,9 +179,11 @@ impl Overview {
             Some(then) if clock.now() < then + unused_age_max => None,
             _ => clock.within(HAS_WORK_WAIT_MAX, job.has_work()).await.ok().and_then(Result::ok),
         };
-        let need = self.note_need(plan.name, has_work, workers.len(), clock.wall());
+        let is_held = cluster.is_in_doubt && plan.in_doubt == InDoubt::Waits;
+        let need = self.note_need(plan.name, has_work, workers.len(), is_held);
         let had_time = clock.now() - self.started > plan.first_pause + START_GRACE;
-        Ok(Facts { plan, orders, need, has_replicator, had_time, reports }.judge(clock.wall()))
+        Ok(Facts { plan, orders, need, has_replicator: cluster.has_replicator, is_held, had_time, reports }
+            .judge(clock.wall()))
     }
 
     async fn workers(&self, runs_on: RunsOn) -> Result<Vec<u64>, MetadataError> {
@@ -176,7 +201,8 @@ impl Overview {
     }
 
     /// Updates the memory of a job's need. If the job cannot say whether it has work, its last answer holds.
-    fn note_need(&self, job: &'static str, has_work: Option<bool>, workers: usize, now: UnixMillis) -> Need {
+    fn note_need(&self, job: &'static str, has_work: Option<bool>, workers: usize, is_held: bool) -> Need {
+        let now = self.client.context().clock.wall();
         let mut needs = self.needs.lock();
         let first = Need {
             has_work: has_work == Some(true),
@@ -186,7 +212,7 @@ impl Overview {
             work_since: UnixMillis(0),
         };
         let need = needs.entry(job).or_insert(first);
-        if !need.has_work {
+        if !need.has_work || is_held {
             need.work_since = now;
         }
         if need.workers != workers {
@@ -228,6 +254,7 @@ impl Facts {
             _ if self.orders.paused => JobState::Paused,
             _ if !self.need.has_work => JobState::Unused,
             _ if self.plan.runs_on.is_replicator() && !self.has_replicator => JobState::NoReplicator,
+            _ if self.is_held => JobState::Held,
             Some(_) => JobState::Running,
             None if is_failing || !failed_buckets.is_empty() => JobState::Failed,
             None => JobState::Waiting,

@@ -68,6 +68,11 @@ impl Job for Probe {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let length = self.state.lock().length;
         for _ in 0..length {

@@ -146,6 +146,11 @@ impl Job for WalkJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         self.gauge.call_once(|| self.show_in_metrics());
         self.schedule.lock().begin_pass();

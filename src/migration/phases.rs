@@ -8,7 +8,7 @@ use cairn_catalog::query::VersionCursor;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, SOURCE_DOCUMENT};
 use cairn_imports::progress::Division;
-use cairn_metadata::{MetadataError, Route, set_bucket_document};
+use cairn_metadata::{DeletionPermit, MetadataError, Route, set_bucket_document};
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, Entity};
 use cairn_model::buckets::{Bucket, ENDED_MIGRATION_DOCUMENT, Ending, Migration, Phase};
@@ -49,6 +49,19 @@ impl Attached {
         let mut attached = Self { model: model.clone(), bucket, migration: Arc::new(migration) };
         attached.put(SOURCE_DOCUMENT, Some(&attached.migration)).await?;
         attached.reload().await.map(|()| attached)
+    }
+
+    /// Says why a suspended migration waits, and how the operator ends the wait.
+    pub(crate) fn suspension(&self) -> Option<String> {
+        let name = self.name();
+        let source = &self.migration.source;
+        self.migration.is_suspended().then(|| {
+            format!(
+                "the metadata was restored, so {name} serves only the objects that it has, and may be incomplete. If \
+                 the migration had ended, run `cairn migrate cancel {name}`, which keeps the copies. If {source} is \
+                 still in use, run `cairn migrate resume {name}`"
+            )
+        })
     }
 
     pub(crate) fn name(&self) -> String {
@@ -113,9 +126,19 @@ impl Attached {
         self.enter(Phase::Running).await.map(|()| notes)
     }
 
+    /// Detaches the source in the background. This drops the tombstones and the unfinished copies.
+    pub(crate) async fn finish(&mut self, _permit: &DeletionPermit) -> Result<(), AdminError> {
+        self.end(Ending::Finished).await
+    }
+
+    /// Detaches the source on the operator's order. Every complete copy stays.
+    pub(crate) async fn cancel(&mut self) -> Result<(), AdminError> {
+        self.end(Ending::Cancelled).await
+    }
+
     /// Detaches the source. A migration that is ending already keeps its first `ending`.
     #[boxed]
-    pub(crate) async fn end(&mut self, ending: Ending) -> Result<(), AdminError> {
+    async fn end(&mut self, ending: Ending) -> Result<(), AdminError> {
         let progress = self.ledger().read().await?;
         let (outcome, now) = (outcome_of(progress.clone()), self.model.context().clock.wall());
         let detach = |migration: &mut Migration| {
@@ -123,9 +146,14 @@ impl Attached {
                 (migration.phase, migration.ending, migration.ended) = (Phase::Detaching, Some(ending), Some(now));
                 migration.outcome = outcome.clone();
             }
+            // After a crash, the job must be able to complete the end.
+            if migration.is_suspended() && migration.phase == Phase::Detaching {
+                migration.resume();
+            }
         };
         self.change(&detach).await?;
-        let mut ended = Migration { phase: Phase::Detaching, paused: false, ..Migration::clone(&self.migration) };
+        let mut ended = Migration { phase: Phase::Detaching, ..Migration::clone(&self.migration) };
+        ended.resume();
         if self.migration.phase == Phase::Auditing {
             ended.outcome = outcome;
         } else {

@@ -44,6 +44,10 @@ async fn of_bucket(model: &Model, bucket: BucketId, age: Duration) -> Result<Opt
         found => Attached::of(model, found?),
     };
     let Some(attached) = found else { return Ok(None) };
+    if let Some(reason) = attached.suspension() {
+        let text = format!("the migration into {} is suspended: {reason}", attached.name());
+        return Ok(Some(Problem::new(ProblemKind::MigrationHeld, text)));
+    }
     if attached.is_disabled().await {
         return Ok(None);
     }

@@ -1,6 +1,6 @@
 //! Tries whether the source of a migration takes writes, and tells how far the write-back has come.
 
-use cairn_metadata::MetadataError;
+use cairn_metadata::{MetadataError, NoPermit, Partner};
 use cairn_model::Model;
 use cairn_model::admin::AdminError;
 use cairn_model::buckets::Migration;
@@ -8,6 +8,7 @@ use cairn_remotes::WriteRight;
 use cairn_replication::status::{RouteState, RouteStatus, stored_route_status};
 use cairn_runtime::boxed;
 
+use crate::buckets::deadline;
 use crate::phases::{Attached, rules_of};
 
 /// Begins the key that [`try_right`] names at the source.
@@ -21,7 +22,14 @@ pub(crate) async fn try_right(model: &Model, migration: &Migration) -> Result<Op
     let bucket = bucket.map_err(|error| AdminError::Refused(error.to_string()))?;
     let key = format!("{}{TRIAL_KEY}{:016x}", migration.source_prefix, model.context().entropy.u64());
     let source = &migration.source;
-    match bucket.try_write(&key).await {
+    let permit = match model.metadata().permit_outside(&Partner::Source, deadline(model)).await {
+        Ok(permit) => permit,
+        Err(NoPermit::Doubt(doubt)) => {
+            return Ok(Some(format!("nothing is written back to {source}, because {doubt}")));
+        }
+        Err(NoPermit::Unknown(error)) => return Err(error.into()),
+    };
+    match bucket.try_write(&permit, &key).await {
         WriteRight::Granted => Ok(None),
         WriteRight::Denied(error) => Err(AdminError::Refused(format!(
             "--write-back needs the right to write to {source}, but {error}. Give the key of the remote '{}' the \

@@ -12,6 +12,7 @@ use cairn_catalog::command::{
 use cairn_catalog::reply::ImportOutcome;
 use cairn_catalog::rows::{Checksum, Imported, MigrationId, VersionState};
 use cairn_encryption::PartSalt;
+use cairn_metadata::DeletionPermit;
 use cairn_runtime::boxed;
 use cairn_types::{ObjectKey, UploadId, VersionOrder};
 
@@ -111,6 +112,7 @@ impl Objects {
     #[boxed]
     pub async fn remove_import(
         &self,
+        _permit: &DeletionPermit,
         bucket: &BucketView,
         key: &ObjectKey,
         order: VersionOrder,

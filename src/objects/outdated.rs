@@ -59,6 +59,11 @@ impl Job for ReencodeJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(vec!["stores blobs with an outdated encoding again".to_owned()])
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         self.0.reencode_outdated(pass).await
     }

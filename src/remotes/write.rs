@@ -1,6 +1,7 @@
 //! Multipart uploads, and the trial of the right to write. A plain PUT or DELETE is one [`Call`].
 
 use bytes::Bytes;
+use cairn_metadata::OutsidePermit;
 use cairn_runtime::boxed;
 use http::Method;
 use quick_xml::escape::partial_escape;
@@ -35,14 +36,15 @@ impl RemoteBucket {
     /// Tries whether a PUT is allowed, without storing anything. The PUT has a wrong `Content-MD5`, and a server checks
     /// the right before it reads the body. `key` must be unused, because a lax server stores the object.
     #[boxed]
-    pub async fn try_write(&self, key: &str) -> WriteRight {
+    pub async fn try_write(&self, permit: &OutsidePermit, key: &str) -> WriteRight {
         let body = Payload::Whole(Bytes::from_static(b"cairn"));
-        match self.send(&Call::new(Method::PUT, key).header("content-md5", EMPTY_MD5).body(body)).await {
+        match self.send(&Call::change(permit, Method::PUT, key).header("content-md5", EMPTY_MD5).body(body)).await {
             Err(error) if error.has_code("BadDigest") || error.has_code("InvalidDigest") => WriteRight::Granted,
             Err(error) if [401, 403, 405].iter().any(|status| error.has_status(*status)) => WriteRight::Denied(error),
             Err(error) => WriteRight::Unknown(error),
             Ok(stored) => {
-                let delete = Call::new(Method::DELETE, key).version(header_text(stored.headers(), "x-amz-version-id"));
+                let delete = Call::change(permit, Method::DELETE, key)
+                    .version(header_text(stored.headers(), "x-amz-version-id"));
                 self.send(&delete).await.map_or_else(WriteRight::LeftObject, |_| WriteRight::Granted)
             }
         }

@@ -73,6 +73,11 @@ impl Job for GarbageJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(vec!["DELETES the fragments that no object uses, also those of writes after the backup".to_owned()])
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let (core, mut snapshot) = (&self.collector.0, self.snapshot.lock().await);
         // A turn deletes only the garbage that an earlier turn has seen. The operator means all garbage of this moment.
@@ -109,6 +114,11 @@ impl Job for SweepJob {
     #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(true)
+    }
+
+    #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(vec!["DELETES the fragments that the metadata does not know".to_owned()])
     }
 
     #[boxed]

@@ -2,15 +2,17 @@
 //!
 //! The feed counts the undelivered changes. But a reader with a *gap* lacks versions that only a comparison can find,
 //! for example during a backfill. So an announcement also names each *incomplete* bucket: a destination whose reader
-//! has a gap, or whose last comparison left differences.
+//! has a gap, or whose last comparison left differences, or whose own source still takes objects from another store.
 
 use std::collections::BTreeMap;
 
-use cairn_catalog::rows::{BucketAddress, GapCause, ReaderRow};
-use cairn_metadata::MetadataError;
+use cairn_catalog::query::{FindBucket, ListedReader};
+use cairn_catalog::reply::Refusal;
+use cairn_catalog::rows::{BucketAddress, GapCause, ReaderRow, SourceKind};
+use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::{Instant, boxed};
-use cairn_types::ClusterId;
 use cairn_types::planted::Bug;
+use cairn_types::{BucketId, ClusterId};
 
 use crate::Replication;
 use crate::limits::{ANNOUNCE_WAIT_MAX, ANNOUNCED_BUCKETS_MAX, IDLE_READERS_PAUSE_PER_READER, REPLICATOR_WAIT_MAX};
@@ -104,9 +106,11 @@ impl BacklogSearch {
         let (client, now) = (replication.metadata(), replication.context.clock.now());
         if self.next_listing.is_none_or(|next| now >= next) {
             let (mut idle, mut readers) = (Backlog::default(), 0);
+            let mut sources = BTreeMap::new();
             for shard in client.data_shards(now + REPLICATOR_WAIT_MAX).await? {
                 let listed = client.readers_in(shard, None, now + REPLICATOR_WAIT_MAX).await?;
                 listed.iter().filter(|reader| reader.row.gap.is_none()).for_each(|reader| idle.note(&reader.row));
+                idle.incomplete.extend(fed_by_sources(replication, &listed, &mut sources).await?);
                 readers += listed.len() as u32;
             }
             self.idle_remotes = idle.remotes;
@@ -118,6 +122,31 @@ impl BacklogSearch {
         backlog.remotes.extend(self.idle_remotes.clone());
         Ok(backlog)
     }
+}
+
+/// Returns the destinations in other regions whose bucket has a migration or an origin. `known` saves repeated queries.
+async fn fed_by_sources(
+    replication: &Replication,
+    readers: &[ListedReader],
+    known: &mut BTreeMap<BucketId, Option<SourceKind>>,
+) -> Result<Vec<(BucketAddress, &'static str)>, MetadataError> {
+    let mut destinations = Vec::new();
+    for ListedReader { bucket, row, .. } in readers {
+        if row.destination.cluster == replication.cluster || remote_of(&row.destination).is_some() {
+            continue;
+        }
+        if !known.contains_key(bucket) {
+            let query = FindBucket { bucket: *bucket, ..FindBucket::default() };
+            let deadline = replication.context.clock.now() + REPLICATOR_WAIT_MAX;
+            let source = match replication.metadata().query(Route::ROOT, query, deadline).await {
+                Err(MetadataError::Refused(Refusal::NoSuchBucket)) => None,
+                found => SourceKind::of(&found?.documents),
+            };
+            known.insert(*bucket, source);
+        }
+        destinations.extend(known[bucket].map(|source| (row.destination.clone(), source.cause())));
+    }
+    Ok(destinations)
 }
 
 /// Tells a region its backlog at once. Call this after a new rule has begun a backfill. Otherwise the region believes

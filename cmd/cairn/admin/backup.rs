@@ -11,12 +11,15 @@ use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cairn_admin_listener::backup_file::MAGIC;
-use cairn_admin_listener::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
-use cairn_text::output::{OutputFormat, fields, table};
+use cairn_admin_listener::{
+    CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreOutlook, RestoreReport, ShowRestoreOutlook,
+};
+use cairn_text::output::{OutputFormat, fields, printable, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use serde::Serialize;
 
 use super::arguments::{api_command, lose_argument};
-use super::signed_client::SignedClient;
+use super::signed_client::{NoSuchOperation, SignedClient};
 
 /// A backup alone restores nothing.
 const CAVEATS: &str = "\
@@ -32,7 +35,7 @@ pub(super) fn commands() -> [Command; 3] {
             .arg(replace.help("replace the file even if it is not a backup")),
         api_command(
             "check-restore",
-            "After a restore or recovery: finds data that has moved, and names the lost objects",
+            "After a restore or recovery: finds data that has moved, and names the lost objects and the standing rules",
         ),
         api_command("finish-restore", "Repeats check-restore, then lets Cairn delete the data that no object uses")
             .arg(lose_argument().value_name("OBJECTS").help("accept this number of lost objects")),
@@ -112,8 +115,18 @@ fn download(client: &SignedClient, to: &mut impl Write) -> Result<usize> {
     Ok(length)
 }
 
-/// Compares the restored metadata with the fragments on the disks, prints the report and returns it.
-pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<RestoreReport> {
+/// The answer of `check-restore`.
+#[derive(Serialize)]
+pub(super) struct Checked {
+    #[serde(flatten)]
+    report: RestoreReport,
+    #[serde(flatten)]
+    outlook: RestoreOutlook,
+}
+
+/// Compares the restored metadata with the fragments on the disks, and asks what follows the end of the restore. Prints
+/// the answer and returns it.
+pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<Checked> {
     let (mut next, mut report) = (Some(CheckRestore::default()), RestoreReport::default());
     while let Some(request) = next {
         let step = client.call(&request).context("the check did not finish: run this command again")?;
@@ -128,14 +141,22 @@ pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<Resto
         report.unchecked_tiers.extend(step.unchecked_tiers);
         next = step.next;
     }
-    output.print(&report, text)?;
-    Ok(report)
+    let outlook = match client.call(&ShowRestoreOutlook {}) {
+        Err(error) if error.is::<NoSuchOperation>() => {
+            eprintln!("the server runs an earlier release, which cannot list its standing rules");
+            RestoreOutlook::default()
+        }
+        answer => answer.context("the standing rules could not be listed: run this command again")?,
+    };
+    let checked = Checked { report, outlook };
+    output.print(&checked, |checked| text(&checked.report) + &outlook_text(&checked.outlook))?;
+    Ok(checked)
 }
 
 /// Checks the restore again, then lets garbage collection resume. Fails if that would destroy the last copy of an
 /// object, or if more objects are lost than `--lose` accepts.
 pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
-    let report = check(client, output)?;
+    let Checked { report, outlook } = check(client, output)?;
     ensure!(
         report.not_stored.is_empty(),
         "finishing would delete the only copy of {} objects that are not stored again yet. Bring missing disks back, \
@@ -148,12 +169,35 @@ pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgM
         "{lost} objects are lost. If a disk, a storage node or a tier is missing, bring it back. Otherwise accept the \
          loss with --lose {lost}"
     );
+    drop(outlook);
     if client.call(&FinishRestore {})?.was_under_way {
         eprintln!("the restore is finished: data that no object uses is deleted from now on");
     } else {
         eprintln!("no restore is under way, so there is nothing to finish");
     }
     Ok(())
+}
+
+fn outlook_text(outlook: &RestoreOutlook) -> String {
+    let RestoreOutlook { standing_rules, incomplete_buckets, contested, is_rehearsal } = outlook;
+    let mut lines = Vec::new();
+    for incomplete in incomplete_buckets {
+        lines
+            .push(format!("\nbucket {} is incomplete by an unknown amount: {}\n", incomplete.bucket, incomplete.cause));
+    }
+    let rows: Vec<_> = (standing_rules.iter())
+        .map(|rule| [rule.bucket.clone().unwrap_or_else(|| "-".to_owned()), rule.kind.clone(), printable(&rule.action)])
+        .collect();
+    if !rows.is_empty() {
+        lines.push(format!("\n{}", table(["BUCKET", "RULE", "AFTER FINISH-RESTORE, IT"], &rows)));
+    }
+    if *is_rehearsal {
+        lines.push("\nthis cluster is a rehearsal, so no rule changes anything outside it\n".to_owned());
+    }
+    for partner in contested {
+        lines.push(format!("\n{}: {}\n", partner.command, printable(&partner.evidence)));
+    }
+    lines.concat()
 }
 
 fn text(report: &RestoreReport) -> String {

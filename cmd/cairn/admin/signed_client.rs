@@ -30,6 +30,17 @@ pub(crate) struct SignedClient {
     clock: Clock,
 }
 
+/// The server does not know the operation. Holds the server's message.
+#[derive(Debug)]
+pub(crate) struct NoSuchOperation(String);
+
+impl std::fmt::Display for NoSuchOperation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let advice = "The server may run an earlier release than this command: upgrade the server first";
+        write!(f, "NoSuchOperation: {}. {advice}", self.0)
+    }
+}
+
 impl SignedClient {
     /// Uses the operator's certificate if the command names one, and otherwise the key pair in the environment.
     pub(super) async fn of(matches: &ArgMatches, context: &Context) -> Result<Self> {
@@ -57,9 +68,7 @@ impl SignedClient {
                 .context("cannot read the answer: does the server run the same version as this command?");
         }
         match serde_json::from_str::<AdminFailure>(&answer.body) {
-            Ok(AdminFailure { code, message }) if code == "NoSuchOperation" => bail!(
-                "{code}: {message}. The server may run an earlier release than this command: upgrade the server first"
-            ),
+            Ok(AdminFailure { code, message }) if code == "NoSuchOperation" => bail!(NoSuchOperation(message)),
             Ok(failure) => bail!("{}: {}", failure.code, failure.message),
             Err(_) if answer.body.contains("<Error>") => bail!(
                 "{} refuses the request with {}: this is an S3 port, and the command needs Cairn's admin listener",

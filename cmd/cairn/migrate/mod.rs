@@ -35,7 +35,7 @@ pub(crate) fn command() -> Command {
     let set = order("set", "Changes the limits of a migration")
         .args(limit_arguments())
         .group(ArgGroup::new("limit").args(["bandwidth", "requests"]).multiple(true).required(true));
-    let resume = order("resume", "Lets a paused or stopped migration go on")
+    let resume = order("resume", "Lets a paused, stopped or suspended migration go on")
         .arg(flag("allow-removals", "remove the copies that wait because the source has lost many keys"));
     let finish = order("finish", "Runs a last pass, verifies, and detaches the source if both sides are equal")
         .arg(flag("force", "detach the source in spite of findings"))

@@ -19,6 +19,7 @@ mod collect;
 mod error;
 mod job;
 mod metadata_nodes;
+mod outlook;
 mod verify;
 
 pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
@@ -30,6 +31,7 @@ pub use collect::CollectNow;
 pub use error::ProcedureError;
 pub use job::{JobLine, JobList, ListJobs, PauseJob, ResumeJob, RunJob};
 pub use metadata_nodes::{AddMetadataNode, MetadataNodes, RemoveMetadataNode};
+pub use outlook::{ContestedKind, ContestedPartner, RestoreOutlook, ShowRestoreOutlook};
 pub use verify::Verify;
 
 /// The server's side of a procedure. The implementing type holds the parameters. A procedure can take hours, so the

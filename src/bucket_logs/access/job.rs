@@ -40,6 +40,11 @@ impl Job for TargetCheckJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let logs = &self.0;
         let buckets = buckets_with_logs(logs.model().metadata()).await?;

@@ -154,6 +154,11 @@ impl Job for JournalJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let mut journals = self.journals().await?;
         journals.retain(|bucket, _| pass.owns(*bucket));

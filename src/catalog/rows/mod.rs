@@ -6,6 +6,7 @@
 
 mod bucket;
 mod checksum;
+mod clock;
 mod cluster;
 mod cluster_keys;
 mod contest;
@@ -44,6 +45,7 @@ pub use bucket::{
 };
 pub use cairn_types::{FragmentSet, GroupCount};
 pub use checksum::{Checksum, ChecksumForm, ChecksumOrigin, SecretChecksums};
+pub use clock::ClockRow;
 pub use cluster::{ClusterRestore, ClusterRow, DiskRow, DiskState, MapKind, MapRow, NodeProfile, NodeRow};
 pub use cluster_keys::{ClusterKeys, EarlierKey, KeyHolder, NextKey};
 pub use contest::{Contest, PartnerKind};
@@ -60,7 +62,8 @@ pub use identity::{
     ServiceAccount, USER_KIND,
 };
 pub use import::{
-    ENDED_MIGRATION_DOCUMENT, Evidence, Imported, MigrationId, SOURCE_DOCUMENT, SourceVersion, TombstoneRow,
+    ENDED_MIGRATION_DOCUMENT, Evidence, Imported, MigrationId, MigrationSwitches, ORIGIN_DOCUMENT, SOURCE_DOCUMENT,
+    SourceKind, SourceVersion, TombstoneRow,
 };
 pub use job::{JobFailure, JobPlaceRow, JobReportRow, JobRow, RuledBucketRow};
 pub use metering::{
@@ -83,8 +86,10 @@ pub use session::{GenerationRow, HorizonRow, LeaseRow, SessionRow};
 pub use shard::{DigestRow, FormatRow, RangeRow, ReleaseInfo, ShardRow};
 pub use share::{ShareRow, ShareState, Usage};
 pub use subscriber::{Hold, Loss, ReaderKind, Subscriber};
-pub use tier_list::{TierList, TierRow, TierState};
-pub use tiered::{TierCounts, TierLoss, TierLossKind, TierObject, TierObjectRow, TierObjectState, TierPlace};
+pub use tier_list::{TierList, TierRow, TierScrub, TierState};
+pub use tiered::{
+    TierCounts, TierLoss, TierLossKind, TierObject, TierObjectRow, TierObjectState, TierPlace, TierUpload,
+};
 pub use upload::{AttemptId, PartBody, PartRow, RunElsewhere, UploadOrigin, UploadRow, UploadState};
 pub use version::{
     BodyFacts, BodyPlace, InlinePlace, ObjectLock, ObjectMeta, ReservedIdRow, RestoreState, RunPlace, RunPlaces,

@@ -3,6 +3,7 @@
 //! The source may have been emptied by mistake. So a gateway removes no more between two passes than a pass would
 //! without the operator, and nothing while a pass waits for the operator.
 
+use cairn_metadata::NoPermit;
 use cairn_objects::ObjectError;
 use cairn_objects::limits::CATALOG_CALL_MAX;
 use cairn_runtime::boxed;
@@ -25,9 +26,14 @@ impl Overlay {
         if importer.plan(sides).removals() == 0 {
             return Ok(());
         }
-        let places = Places::read(&self.shared.model, self.bucket.id, self.clock().now() + CATALOG_CALL_MAX).await;
+        let deadline = self.clock().now() + CATALOG_CALL_MAX;
+        let permit = self.shared.model.metadata().permit_deletion(deadline).await.map_err(|refusal| match refusal {
+            NoPermit::Doubt(_) => ThroughError::RemovalHeld,
+            NoPermit::Unknown(error) => ObjectError::from(error).into(),
+        })?;
+        let places = Places::read(&self.shared.model, self.bucket.id, deadline).await;
         self.count_removal(&places.map_err(ObjectError::from)?)?;
-        if importer.remove(sides).await? == 0 {
+        if importer.remove(&permit, sides).await? == 0 {
             let mut removals = self.link.removals.lock();
             removals.keys = removals.keys.saturating_sub(1);
         }
@@ -43,7 +49,7 @@ impl Overlay {
         if removals.complete_pass != control.complete_pass {
             *removals = Removals { complete_pass: control.complete_pass, keys: 0 };
         }
-        if control.held_removals > 0 || removals.keys >= keys_max {
+        if control.holds_all_removals || control.held_removals > 0 || removals.keys >= keys_max {
             return Err(ThroughError::RemovalHeld);
         }
         removals.keys += 1;

@@ -18,7 +18,7 @@ use cairn_runtime::kv::{self, Kv, KvRead, KvWrite};
 use cairn_types::record::Record;
 use cairn_types::{ConfigVersion, DiskId, Epoch, NodeId, ShardId, UnixMillis};
 
-use super::restored_rows::postpone_key_deletions;
+use super::restored_rows::{postpone_key_deletions, suspend_migrations};
 use crate::limits::{RECOVERY_ID_GAP, RECOVERY_VERSION_GAP};
 
 /// The times that a recovery writes into the rows.
@@ -40,6 +40,7 @@ pub(super) async fn recovery_writes(kv: &dyn Kv, shard: ShardId, times: Recovery
         writes.push(forget_replicators());
         renew_cluster_row(view, times, &mut writes)?;
         raise_configurations(view, &mut writes)?;
+        suspend_migrations(view, &mut writes)?;
         raise_map(view, MapKind::Groups, &mut writes, |map: &mut ClusterMap, epoch| {
             (map.epoch, map.restored_epoch) = (epoch, epoch);
             // A disk refuses fragments with an outdated group epoch, and it may have seen a newer epoch than the

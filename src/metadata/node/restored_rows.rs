@@ -7,14 +7,16 @@ use std::io;
 
 use bytes::Bytes;
 use cairn_catalog::keys::{
-    Table, bucket_key, cluster_key, horizon_key, identity_document_key, map_key, node_key, prefix_range, shard_prefix,
+    Table, bucket_document_key, bucket_key, cluster_key, horizon_key, identity_document_key, map_key, node_key,
+    prefix_range, shard_prefix,
 };
 use cairn_catalog::rows::{
-    BucketRow, BucketState, ClusterRestore, ClusterRow, HorizonRow, IdentityDocumentRow, KMS_KEY_KIND, KmsKey, MapKind,
-    MapRow, NodeRow, Row, ShareRow, ShareState,
+    BucketDocumentRow, BucketRow, BucketState, ClusterRestore, ClusterRow, HorizonRow, IdentityDocumentRow,
+    KMS_KEY_KIND, KmsKey, MapKind, MapRow, MigrationSwitches, NodeRow, Row, SOURCE_DOCUMENT, ShareRow, ShareState,
 };
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::kv::{KvRead, KvWrite};
+use cairn_types::planted::Bug;
 use cairn_types::record::Record;
 use cairn_types::{BucketId, ConfigVersion, DiskId, Epoch, NodeId, NodeState, SessionId, ShardId, UnixMillis};
 
@@ -43,6 +45,7 @@ impl NewStart {
             self.replace_metadata_nodes(view, &mut writes)?;
             self.renew_maps(view, &mut writes)?;
             postpone_key_deletions(view, self.now, &mut writes)?;
+            suspend_migrations(view, &mut writes)?;
             for (key, bucket) in rows::<BucketRow>(view, Table::Bucket, shard)? {
                 writes.push(put(key, &BucketRow { config_version: ConfigVersion(self.number), ..bucket }));
             }
@@ -96,10 +99,7 @@ impl NewStart {
     /// first request to its bucket creates it.
     fn renew_shares(&self, view: &dyn KvRead, shard: ShardId, writes: &mut Vec<KvWrite>) -> io::Result<()> {
         for (key, share) in rows::<ShareRow>(view, Table::Share, shard)? {
-            let id = key
-                .last_chunk()
-                .ok_or_else(|| io::Error::other("the backup has a row of bucket counters whose key is too short"))?;
-            let bucket = row::<BucketRow>(view, &bucket_key(BucketId(u64::from_be_bytes(*id))))?;
+            let bucket = row::<BucketRow>(view, &bucket_key(bucket_of(&key)?))?;
             let state = match bucket.map(|bucket| bucket.state) {
                 Some(BucketState::Active) => ShareState::Open,
                 Some(BucketState::Deleting) => share.state,
@@ -124,6 +124,31 @@ pub(super) fn postpone_key_deletions(view: &dyn KvRead, now: UnixMillis, writes:
         }
     }
     Ok(())
+}
+
+/// Suspends every migration until an administrator resumes or cancels it. A lost change may have finished the
+/// migration, and its source may be empty by now. The caller must raise the configuration versions of all buckets.
+///
+/// This happens in every format. No shard reads the document, and release 0.2.0 sees a paused migration.
+pub(super) fn suspend_migrations(view: &dyn KvRead, writes: &mut Vec<KvWrite>) -> io::Result<()> {
+    if Bug::MigrationResumedByRestore.is_planted() {
+        return Ok(());
+    }
+    for (key, _) in rows::<BucketRow>(view, Table::Bucket, ShardId::ROOT)? {
+        let key = bucket_document_key(bucket_of(&key)?, SOURCE_DOCUMENT);
+        let Some(stored) = row::<BucketDocumentRow>(view, &key)? else { continue };
+        // A migration with an unreadable document does not run.
+        let Ok(switches) = MigrationSwitches::decode(stored.document.clone()) else { continue };
+        let document = MigrationSwitches { paused: true, restored: true, ..switches }.encode();
+        writes.push(put(key, &BucketDocumentRow { document, ..stored }));
+    }
+    Ok(())
+}
+
+/// Returns the bucket of a row whose key ends with the bucket's id.
+fn bucket_of(key: &[u8]) -> io::Result<BucketId> {
+    let id = key.last_chunk().ok_or_else(|| io::Error::other("a row of a bucket has a key that is too short"))?;
+    Ok(BucketId(u64::from_be_bytes(*id)))
 }
 
 fn put(key: Bytes, row: &impl Row) -> KvWrite {

@@ -8,7 +8,7 @@ use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use serde::{Deserialize, Serialize};
 
-use super::status::{MigrationList, named};
+use super::status::{MigrationList, named, source_text};
 use crate::limits::{BANDWIDTH_MIN, CHANGE_ATTEMPTS_MAX};
 use crate::phases::Attached;
 use crate::progress::{Progress, new_pass};
@@ -79,7 +79,11 @@ impl Perform for PauseMigration {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<MigrationList, AdminError> {
         let mut attached = active(named(by, &self.bucket).await?)?;
-        attached.change(&|migration| migration.paused = true).await?;
+        let pause = |migration: &mut Migration| {
+            migration.restored = migration.is_suspended();
+            migration.paused = true;
+        };
+        attached.change(&pause).await?;
         let give_up = |progress: &mut Progress| {
             if progress.control.pass.kind != PassKind::Copy && progress.control.pass.stage != Stage::Detaching {
                 progress.close_pass();
@@ -112,7 +116,11 @@ impl Perform for ResumeMigration {
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<MigrationList, AdminError> {
-        let mut attached = active_or_auditing(named(by, &self.bucket).await?)?;
+        let attached = named(by, &self.bucket).await?;
+        if attached.migration.is_suspended() {
+            return end_suspension(by, attached, self.allow_removals).await;
+        }
+        let mut attached = active_or_auditing(attached)?;
         let resume = |progress: &mut Progress| {
             let control = &mut progress.control;
             control.stopped = None;
@@ -122,9 +130,44 @@ impl Perform for ResumeMigration {
             }
         };
         let progress = attached.ledger().change(&resume).await?;
-        attached.change(&|migration| migration.paused = false).await?;
+        attached.change(&Migration::resume).await?;
         MigrationList::of(by, &attached, &progress).await
     }
+}
+
+/// Resumes a migration after a restore, and says what the migration will do.
+async fn end_suspension(
+    by: &Administrator,
+    mut attached: Attached,
+    allows_removals: bool,
+) -> Result<MigrationList, AdminError> {
+    let is_open = attached.migration.ending.is_none();
+    let renew = |progress: &mut Progress| {
+        if is_open {
+            progress.forget_orders();
+            progress.control.holds_all_removals = !allows_removals;
+            progress.control.is_pass_requested = true;
+        }
+    };
+    let progress = attached.ledger().change(&renew).await?;
+    attached.change(&Migration::resume).await?;
+    let mut list = MigrationList::of(by, &attached, &progress).await?;
+    let name = attached.name();
+    let source = source_text(&attached.migration);
+    let removals = match allows_removals {
+        true => "The next pass removes their copies, unless they are many".to_owned(),
+        false => format!(
+            "Their copies are kept until `cairn migrate resume {name} --allow-removals`, and `cairn migrate cancel \
+             {name}` shows them again"
+        ),
+    };
+    list.notes.extend(is_open.then(|| {
+        format!(
+            "{name} follows {source} again. Its new keys arrive, also those that clients deleted here after the \
+             backup. Keys that it no longer has vanish from {name}. {removals}"
+        )
+    }));
+    Ok(list)
 }
 
 /// The requested pass is complete when `complete_pass` exceeds the `pass` of this answer.
@@ -176,13 +219,16 @@ impl Perform for CancelMigration {
             }
             if attached.migration.ending.is_none() && attached.writes_back() && !self.keep_write_back {
                 let (name, source) = (attached.name(), &attached.migration.source);
+                let first = match attached.migration.is_suspended() {
+                    true => "Run".to_owned(),
+                    false => format!("Wait until `cairn admin replication status {name}` is in step, and run"),
+                };
                 return Err(AdminError::Refused(format!(
-                    "write-back would go on, so emptying {name} would also empty {source}. Wait until `cairn admin \
-                     replication status {name}` is in step, and run `cairn admin replication disable {name} --to \
-                     {source}`. Or add --keep-write-back"
+                    "write-back would go on, so emptying {name} would also empty {source}. {first} `cairn admin \
+                     replication disable {name} --to {source}`. Or add --keep-write-back"
                 )));
             }
-            match attached.end(Ending::Cancelled).await {
+            match attached.cancel().await {
                 // A replicator that sees the new phase does the same steps.
                 Ok(()) | Err(AdminError::Changed(_)) => {}
                 Err(error) => return Err(error),
@@ -218,7 +264,7 @@ impl Perform for FinishMigration {
         if attached.migration.ending == Some(Ending::Finished) {
             return MigrationList::read(by, &attached).await;
         }
-        let mut attached = active(attached)?;
+        let mut attached = active(unsuspended(attached)?)?;
         // A stored order would detach the source whenever the account is enabled, long after this command has failed.
         if attached.is_disabled().await {
             return Err(AdminError::Refused(format!("{PAUSE_REASON}. Enable the account, and finish then")));
@@ -233,7 +279,7 @@ impl Perform for FinishMigration {
         };
         let progress = attached.ledger().change(&finish).await?;
         refuse_during_deep_verify(&attached, &progress)?;
-        attached.change(&|migration| migration.paused = false).await?;
+        attached.change(&Migration::resume).await?;
         MigrationList::of(by, &attached, &progress).await
     }
 }
@@ -249,7 +295,7 @@ pub(crate) async fn order_verify(
     let mut attached = named(by, bucket).await?;
     let is_detached = attached.bucket.migration().is_none();
     if !is_detached {
-        attached = active_or_auditing(attached)?;
+        attached = active_or_auditing(unsuspended(attached)?)?;
     } else if let Some(remote) = attached.migration.source.remote() {
         by.model.remotes().get(remote).await.map_err(super::selection::unusable)?;
     }
@@ -300,6 +346,13 @@ fn refuse_during_deep_verify(attached: &Attached, progress: &Progress) -> Result
 
 fn about(bucket: &str) -> String {
     Entity::Bucket(bucket.to_owned()).to_string()
+}
+
+fn unsuspended(attached: Attached) -> Result<Attached, AdminError> {
+    match attached.suspension() {
+        Some(reason) => Err(AdminError::Refused(format!("the migration is suspended: {reason}"))),
+        None => Ok(attached),
+    }
 }
 
 fn active(attached: Attached) -> Result<Attached, AdminError> {

@@ -266,7 +266,7 @@ async fn start(model: &Model, checked: Checked, limits: Limits) -> Result<(Migra
     };
     attached.change(&update).await?;
     let mut notes = Vec::new();
-    if attached.migration.phase == Phase::Starting {
+    if attached.migration.phase == Phase::Starting && !attached.migration.is_suspended() {
         let done = format!("the migration into {} is stored", attached.name());
         notes = attached.complete_start(&settings).await.map_err(|error| error.after(done))?;
         model.replication().wake_replicator();

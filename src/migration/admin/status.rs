@@ -21,7 +21,7 @@ use cairn_types::{BucketId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 
-use crate::buckets::{find, load};
+use crate::buckets::{deadline, find, load};
 use crate::limits::{BUCKETS_AT_ONCE, BYTES_PER_WORK};
 use crate::phases::Attached;
 use crate::progress::Progress;
@@ -52,6 +52,8 @@ pub enum MigrationState {
     /// Passes repeat, and copy the changes at the source.
     Following,
     Paused,
+    /// The metadata was restored. Nothing calls the source until `resume` or `cancel`.
+    Suspended,
     /// The source's listing is faulty. Nothing runs until `resume`.
     Stopped,
     /// Passes repeat, but their removals wait for the operator.
@@ -223,13 +225,15 @@ impl MigrationList {
         migrations.sort_by(|one, other| one.bucket.cmp(&other.bucket));
         let has_replicator = by.model.sources().is_only_process
             || by.ask(GetOpenSessions).await?.sessions.iter().any(|open| open.row.purpose == REPLICATOR_PURPOSE);
-        let problem = match by.ask(GetJobOrders).await?.of(JOB).paused {
-            true => "the job is paused for all buckets: run `cairn admin job resume migrate`",
-            false if has_replicator => return Ok(Self { migrations, notes }),
-            false => "no replicator runs: start `cairn replicator`",
+        let doubt = by.model.metadata().doubts(deadline(&by.model)).await?.about_deletion();
+        let problem = match (by.ask(GetJobOrders).await?.of(JOB).paused, doubt) {
+            (true, _) => "the job is paused for all buckets: run `cairn admin job resume migrate`".to_owned(),
+            (false, Some(doubt)) => format!("the passes wait, because {doubt}"),
+            (false, None) if has_replicator => return Ok(Self { migrations, notes }),
+            (false, None) => "no replicator runs: start `cairn replicator`".to_owned(),
         };
         for line in migrations.iter_mut().filter(|line| !line.state.has_ended() && !line.state.needs_resume()) {
-            (line.problem, line.seconds_left) = (Some(problem.to_owned()), None);
+            (line.problem, line.seconds_left) = (Some(problem.clone()), None);
         }
         Ok(Self { migrations, notes })
     }
@@ -242,7 +246,7 @@ impl MigrationState {
 
     /// Returns whether no pass runs until the operator acts.
     pub fn needs_resume(self) -> bool {
-        matches!(self, Self::Paused | Self::Stopped)
+        matches!(self, Self::Paused | Self::Suspended | Self::Stopped)
     }
 
     fn of(attached: &Attached, control: &Control) -> Self {
@@ -250,6 +254,7 @@ impl MigrationState {
         match (migration.phase, control.pass.stage) {
             _ if is_detached && migration.ending == Some(Ending::Finished) => Self::Finished,
             _ if is_detached => Self::Cancelled,
+            _ if migration.is_suspended() => Self::Suspended,
             (Phase::Starting, _) => Self::Starting,
             (Phase::Detaching, _) | (_, Stage::Detaching) => Self::Detaching,
             _ if control.stopped.is_some() => Self::Stopped,
@@ -269,6 +274,9 @@ impl MigrationLine {
     pub(super) async fn read(attached: &Attached, progress: &Progress) -> Result<Self, MetadataError> {
         let write_back_status = write_back::status(attached).await?;
         let line = Self::of(attached, progress);
+        if line.state == MigrationState::Suspended {
+            return Ok(Self { problem: attached.suspension(), write_back_status, ..line });
+        }
         if !line.state.has_ended() && attached.is_disabled().await {
             let problem = Some(PAUSE_REASON.to_owned());
             return Ok(Self { state: MigrationState::Paused, problem, seconds_left: None, write_back_status, ..line });

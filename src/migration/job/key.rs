@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use super::turn::Turn;
 use super::window::{Stretch, Window};
 use super::{Halt, retry_pause};
+use crate::buckets::deadline;
 use crate::limits::{FAILURE_TEXT_BYTES_MAX, KEY_ATTEMPTS_MAX, LISTED_VERSION_BYTES, UNSETTLED_BYTES_MAX};
 use crate::verify::Examined;
 use crate::walk::{amount_of, shown};
@@ -120,7 +121,10 @@ impl KeyWork {
             let examined = verifier.examine(&self.sides).await?;
             self.report(examined);
         } else if self.turn.pass.stage == Stage::Removing {
-            let removed = importer.remove(&self.sides).await?;
+            // The worker begins no turn without a permit, so a refusal here is rare and brief.
+            let permit = importer.model().metadata().permit_deletion(deadline(importer.model())).await;
+            let permit = permit.map_err(|refusal| ImportError::Outage(refusal.to_string()))?;
+            let removed = importer.remove(&permit, &self.sides).await?;
             let mut window = self.window.lock();
             window.removed_versions += removed;
             window.removed_keys += u64::from(removed > 0);

@@ -79,6 +79,11 @@ impl Job for MigrateJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let own = pass.assignment().ok_or_else(|| JobError::new("only a replicator runs migrations"))?;
         let crew = Arc::new(Crew {

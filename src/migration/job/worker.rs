@@ -9,8 +9,8 @@ use bytes::Bytes;
 use cairn_catalog::reply::Refusal;
 use cairn_imports::Importer;
 use cairn_imports::progress::{PassKind, PassState, Stage};
-use cairn_metadata::{MetadataError, record_configuration};
-use cairn_model::buckets::{Ending, Phase};
+use cairn_metadata::{DeletionPermit, MetadataError, NoPermit, record_configuration};
+use cairn_model::buckets::Phase;
 use cairn_runtime::boxed;
 use cairn_runtime::select::{Either, select};
 use cairn_sources::{OpenSource, Rates, SourceAddress};
@@ -115,6 +115,9 @@ impl Worker {
     #[boxed]
     async fn step(&mut self, site: &Site) -> Result<Next, Halt> {
         let (crew, migration, progress) = (&site.crew, &site.attached.migration, site.look().await?);
+        if migration.is_suspended() {
+            return Ok(Next::After(LOOK_PAUSE));
+        }
         if let Some(next) = site.follow_phase(&progress).await? {
             return Ok(next);
         }
@@ -123,6 +126,9 @@ impl Worker {
         let is_paused = is_paused || site.attached.is_disabled().await;
         let is_resting = pass.stage == Stage::Idle && !progress.is_pass_due(crew.clock().wall());
         if is_paused || is_resting || control.stopped.is_some() || site.attached.bucket.is_closing {
+            return Ok(Next::After(LOOK_PAUSE));
+        }
+        if site.permit().await?.is_none() {
             return Ok(Next::After(LOOK_PAUSE));
         }
         let Some(source) = self.open_source(site).await? else { return Ok(Next::After(LOOK_PAUSE)) };
@@ -176,6 +182,15 @@ impl Worker {
 impl Site {
     pub(super) fn ledger(&self) -> Ledger<'_> {
         Ledger { epoch: self.crew.me.epoch, ..self.attached.ledger() }
+    }
+
+    /// Returns `None` while the cluster is in doubt.
+    async fn permit(&self) -> Result<Option<DeletionPermit>, Halt> {
+        match self.crew.model.metadata().permit_deletion(deadline(&self.crew.model)).await {
+            Ok(permit) => Ok(Some(permit)),
+            Err(NoPermit::Doubt(_)) => Ok(None),
+            Err(NoPermit::Unknown(error)) => Err(error.into()),
+        }
     }
 
     pub(super) fn rates(&self) -> Rates {
@@ -270,9 +285,10 @@ impl Site {
         if !self.crew.pass.owns(attached.bucket.id) || wanted == Phase::Starting && age < START_GRACE {
             return Ok(Some(Next::After(BUSY_LOOK_PAUSE)));
         }
+        let Some(permit) = self.permit().await? else { return Ok(Some(Next::After(LOOK_PAUSE))) };
         match wanted {
             Phase::Starting => drop(attached.complete_start(&self.read_settings().await?).await?),
-            Phase::Detaching => attached.end(Ending::Finished).await?,
+            Phase::Detaching => attached.finish(&permit).await?,
             phase => attached.enter(phase).await?,
         }
         Ok(Some(Next::AfterReload))

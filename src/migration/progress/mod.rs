@@ -181,6 +181,17 @@ impl Progress {
         self.ranges.clear();
     }
 
+    /// Drops the orders and decisions from before a restore. The source may have been emptied since, so the next pass
+    /// removes nothing without the operator.
+    pub(crate) fn forget_orders(&mut self) {
+        if self.control.pass.stage != Stage::Detaching {
+            self.close_pass();
+        }
+        self.control.allowed_removals = 0;
+        self.control.held_removals = 0;
+        self.control.holds_all_removals = true;
+    }
+
     /// Begins a pass in place of the newest one.
     pub(crate) fn begin(&mut self, pass: PassState) {
         self.close_pass();
@@ -214,7 +225,9 @@ impl Progress {
         let Findings { removals, present, .. } = self.findings();
         self.control.total = Some(self.walked());
         let unasked = removals.saturating_sub(self.control.allowed_removals);
-        let is_held = unasked > REMOVALS_UNASKED_MAX && unasked * 100 > present * REMOVALS_UNASKED_PERCENT_MAX;
+        let are_many = unasked > REMOVALS_UNASKED_MAX && unasked * 100 > present * REMOVALS_UNASKED_PERCENT_MAX;
+        let is_held = are_many || self.control.holds_all_removals && unasked > 0;
+        self.control.holds_all_removals &= is_held;
         self.control.held_removals = if is_held { removals } else { 0 };
         if is_held || removals == 0 { self.end_removing(now) } else { self.enter(Stage::Removing, now) }
     }

@@ -4,16 +4,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-pub use cairn_catalog::rows::ENDED_MIGRATION_DOCUMENT;
+pub use cairn_catalog::rows::{ENDED_MIGRATION_DOCUMENT, ORIGIN_DOCUMENT};
 use cairn_catalog::rows::{MigrationId, SOURCE_DOCUMENT};
 use cairn_sources::{SourceAddress, Versions};
 use cairn_types::UnixMillis;
 use cairn_types::record::{Record, record, record_enum};
 
 use super::{Bucket, Unreadable};
-
-/// The name of the document that holds an [`Origin`].
-pub const ORIGIN_DOCUMENT: &str = "origin";
 
 record_enum! {
     /// The work of each phase can be interrupted and repeated.
@@ -64,6 +61,8 @@ record! {
         17 => pub outcome: Bytes,
         /// The start of the first migration that this one continues, or else its own.
         18 => pub first_started: UnixMillis,
+        /// Set by a restore or a recovery, together with `paused` (`cairn_catalog::rows::MigrationSwitches`).
+        19 => pub restored: bool,
     }
 }
 
@@ -79,7 +78,19 @@ record! {
 impl Migration {
     /// Returns whether versions may be imported now.
     pub fn is_active(&self) -> bool {
-        matches!(self.phase, Phase::Running | Phase::Finishing)
+        matches!(self.phase, Phase::Running | Phase::Finishing) && !self.is_suspended()
+    }
+
+    /// Returns whether the migration waits for `resume` or `cancel` after a restore. Nothing calls the source
+    /// meanwhile. Release 0.2.0 clears only `paused` when it resumes.
+    pub fn is_suspended(&self) -> bool {
+        self.paused && self.restored
+    }
+
+    /// Lets the passes go on, also after a suspension.
+    pub fn resume(&mut self) {
+        self.paused = false;
+        self.restored = false;
     }
 
     pub fn versions(&self) -> Versions {

@@ -10,7 +10,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row, TransitKey};
 use cairn_encryption::{KeyRing, UnwrapError, WrappingKey};
 use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
-use cairn_metadata::{MetadataError, WriterSession};
+use cairn_metadata::{DeletionPermit, MetadataError, WriterSession};
 use cairn_runtime::{Context, boxed};
 use cairn_types::{AccountId, UnixMillis};
 use futures::future::try_join_all;
@@ -278,7 +278,7 @@ impl KeyCatalog {
 
     /// Removes a key that is due for deletion, unless it was changed after it was read. Returns whether this call
     /// removed the key.
-    async fn delete_due(&self, found: &FoundKey) -> Result<bool, KeyError> {
+    async fn delete_due(&self, _permit: &DeletionPermit, found: &FoundKey) -> Result<bool, KeyError> {
         match self.put(&found.id, VersionCheck::Is(found.version), None).await {
             // The deletion was cancelled at the last moment, or another gateway has removed the key.
             Err(KeyError::Catalog(MetadataError::Refused(Refusal::VersionDiffers(_) | Refusal::NoSuchEntity))) => {
@@ -460,17 +460,33 @@ impl Job for KeyDeletionJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        let mut steps = Vec::new();
+        let mut after = String::new();
+        loop {
+            let page = self.0.list_all(&after, KEYS_LISTED).await?;
+            let step = |found: &FoundKey| Some(format!("DELETES the KMS key {} at {}", found.id, found.key.delete_at?));
+            steps.extend(page.keys.iter().filter_map(step));
+            match page.keys.last() {
+                Some(last) if page.more => after = last.id.document_name(),
+                _ => return Ok(steps),
+            }
+        }
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
-        Ok(delete_once(&self.0, pass).await?)
+        delete_once(&self.0, pass).await
     }
 }
 
-async fn delete_once(catalog: &KeyCatalog, pass: &Pass) -> Result<(), KeyError> {
+async fn delete_once(catalog: &KeyCatalog, pass: &Pass) -> Result<(), JobError> {
     let mut after = String::new();
     loop {
         let page = catalog.list_all(&after, KEYS_LISTED).await?;
-        for found in page.keys.iter().filter(|found| catalog.is_due(&found.key)) {
-            if catalog.delete_due(found).await? {
+        let permit = catalog.documents.permit_deletion().await?;
+        for found in page.keys.iter().filter(|found| found.key.delete_at.is_some_and(|at| at <= permit.now())) {
+            if catalog.delete_due(&permit, found).await? {
                 tracing::info!(key = %found.id, "a KMS key was deleted as scheduled");
                 pass.count("keys deleted", 1);
             }

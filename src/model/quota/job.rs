@@ -46,6 +46,11 @@ impl Job for QuotaJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         if self.0.metadata().format(ShardId::ROOT, deadline(&self.0)).await?.format < QUOTA_FORMAT {
             return Ok(());

@@ -18,7 +18,6 @@ use cairn_runtime::boxed;
 use super::archive::Archive;
 use super::{MeteringFormat, deadline, read_storage};
 use crate::Model;
-use crate::limits::USAGE_KEPT_HOURS;
 
 pub struct UsageJob {
     model: Model,
@@ -49,6 +48,11 @@ impl Job for UsageJob {
     #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(self.format.is_reached(self.model.metadata(), deadline(self.model.metadata())).await?)
+    }
+
+    #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
     }
 
     #[boxed]
@@ -114,7 +118,9 @@ impl UsageJob {
 
     async fn archive(&self, period: UsagePeriod) -> Result<(), JobError> {
         let (client, archive) = (self.model.metadata(), Archive::find_or_create(&self.model).await?);
-        archive.expire(period.hour.minus(USAGE_KEPT_HOURS)).await?;
+        if let Ok(permit) = client.permit_deletion(deadline(client)).await {
+            archive.expire(&permit).await?;
+        }
         let (mut next, end) = (Some(period.prefix()), UsagePeriod { began: period.began.next(), ..period });
         while let Some(after) = next {
             let page =

@@ -36,6 +36,16 @@ impl Job for Backups {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        let place = match &self.to {
+            BackupTo::Off => return Ok(Vec::new()),
+            BackupTo::DataDirectories => "the data directories".to_owned(),
+            BackupTo::Place(_) => self.to.to_string(),
+        };
+        Ok(vec![format!("writes a backup to {place}, and keeps the last {KEPT} of its own")])
+    }
+
+    #[boxed]
     async fn run(&self, pass: &Pass) -> Result<(), JobError> {
         let occasion = if pass.request().is_some() { Occasion::Request } else { Occasion::Schedule };
         match self.tend(occasion, Some(pass)).await.map_err(job_error)? {

@@ -60,6 +60,11 @@ impl Job for JanitorJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(vec!["removes abandoned transfers, and the records of delivered deletes".to_owned()])
+    }
+
+    #[boxed]
     async fn run(&self, _: &Pass) -> Result<(), JobError> {
         // The replicator may be on the roster only for another job.
         if self.has_work().await? {

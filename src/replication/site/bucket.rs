@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::query::BucketFound;
-use cairn_catalog::rows::{BucketAddress, BucketRow};
+use cairn_catalog::rows::{BucketAddress, BucketRow, MigrationSwitches};
 use cairn_objects::BucketView;
 use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{CanonicalId, ClusterId};
@@ -87,7 +87,11 @@ pub struct LocalBucket {
 impl LocalBucket {
     pub fn of(cluster: ClusterId, found: BucketFound) -> Self {
         let BucketFound { bucket, row, documents, .. } = found;
-        let routes = Rules::of_documents(&documents).map(|rules| rules.routes()).unwrap_or_default();
+        let mut routes = Rules::of_documents(&documents).map(|rules| rules.routes()).unwrap_or_default();
+        // A suspended migration leaves its source alone.
+        if MigrationSwitches::of(&documents).is_some_and(|switches| switches.is_suspended()) {
+            routes.iter_mut().for_each(|route| route.paused |= route.write_back.is_some());
+        }
         Self {
             address: BucketAddress { cluster, namespace: row.namespace.clone(), name: row.name.as_str().to_owned() },
             view: BucketView {

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cairn_catalog::rows::TierRow;
 use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, boxed};
@@ -111,6 +112,19 @@ impl Job for TierJob {
     #[boxed]
     async fn has_work(&self) -> Result<bool, JobError> {
         Ok(!self.mover.store.refresh().await?.is_empty())
+    }
+
+    #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        let describe = |row: &TierRow| {
+            let hours = Duration::from_millis(row.keep_deleted_millis).as_secs().div_ceil(3600);
+            format!(
+                "DELETES the objects on the tier {} that no version uses, also those of writes after the backup, once \
+                 {hours} hours have passed (--keep-deleted)",
+                row.name
+            )
+        };
+        Ok(self.mover.store.refresh().await?.iter().map(|tier| describe(tier.row())).collect())
     }
 
     /// Starts the chores as they become due, until none is running.

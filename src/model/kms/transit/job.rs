@@ -40,6 +40,11 @@ impl Job for ServiceCheckJob {
     }
 
     #[boxed]
+    async fn next_steps(&self) -> Result<Vec<String>, JobError> {
+        Ok(Vec::new())
+    }
+
+    #[boxed]
     async fn run(&self, _: &Pass) -> Result<(), JobError> {
         let services = self.0.services();
         let all = services.list().await?;

@@ -14,7 +14,7 @@ use cairn_replication::status::{RouteState, route_status};
 
 use super::{Failover, Holdings, address_name, bucket_name};
 use crate::admin::replication::coverage::{
-    buckets_of, excluded_keys, lacks_return_rule, left_out, unreadable_blobs_there,
+    buckets_of, excluded_keys, lacks_return_rule, left_out, unfetched_objects, unreadable_blobs_there,
 };
 use crate::admin::replication::verify_direction;
 use crate::failover::PairedBucket;
@@ -82,8 +82,11 @@ impl Evidence {
         }
     }
 
-    /// Notes the versions that no rule selects. Without a count, the rules must show that they select everything.
+    /// Notes the versions that no rule selects, or that the bucket has yet to fetch. Without a count, the rules must
+    /// show that they select everything.
     fn add_left_out(&mut self, bucket: &LocalBucket, route: &ReplicationRoute, count: Option<u64>) {
+        // `Failover::stays` names these objects.
+        self.leaves_data |= unfetched_objects(bucket).is_some();
         match count {
             Some(0) => {}
             Some(count) => self.add_staying(bucket, &format!("{count} versions that no rule selects")),

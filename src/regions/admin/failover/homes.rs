@@ -11,7 +11,7 @@ use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
 use super::{Failover, Holdings, Undelivered, about_region, address_name, bucket_name, carry_accounts, failover};
-use crate::admin::replication::coverage::{buckets_of, excluded_keys, left_out};
+use crate::admin::replication::coverage::{buckets_of, excluded_keys, left_out, unfetched_objects};
 
 /// Carries accounts of this region to a linked region. This region becomes their home: the only region in which they
 /// can be changed.
@@ -134,6 +134,8 @@ impl Failover<'_> {
                 if !is_paired && !has_rule {
                     let part = if has_source { "any versions that clients wrote here" } else { "all of it" };
                     stays.push(format!("bucket {}: {part}", address_name(&bucket.address)));
+                } else if !is_paired && let Some(part) = unfetched_objects(&bucket) {
+                    stays.push(format!("bucket {}: {part}", address_name(&bucket.address)));
                 }
             }
         }
@@ -144,6 +146,7 @@ impl Failover<'_> {
                 kinds
                     .into_iter()
                     .chain(excluded_keys(&pair.bucket))
+                    .chain(unfetched_objects(&pair.bucket))
                     .map(|kind| format!("bucket {}: {kind}", bucket_name(pair))),
             );
         }

@@ -10,12 +10,12 @@ mod takeover;
 
 use std::sync::Arc;
 
-use cairn_catalog::rows::BucketAddress;
+use cairn_catalog::rows::{BucketAddress, SourceKind};
+use cairn_model::buckets::LeftBehind;
 use cairn_replication::homes::{Homes, Move};
 use cairn_replication::regions::Region;
 use cairn_replication::site::announced;
 use cairn_runtime::Instant;
-use cairn_s3::operation::BucketConfiguration;
 use cairn_types::{CanonicalId, ClusterId};
 use serde::{Deserialize, Serialize};
 
@@ -118,17 +118,19 @@ impl Holdings {
 
     /// Names the configurations of these buckets in this region that are never copied to the other one.
     fn regional_configurations(&self) -> Vec<String> {
-        let kinds = [
-            BucketConfiguration::Lifecycle,
-            BucketConfiguration::Inventory,
-            BucketConfiguration::Notification,
-            BucketConfiguration::Logging,
-        ]
-        .map(BucketConfiguration::parameter);
         let mut named = Vec::new();
         for pair in &self.pairs {
-            let set = kinds.into_iter().filter(|kind| pair.bucket.document(kind).is_some());
-            named.extend(set.map(|kind| format!("the {kind} configuration of bucket {}", bucket_name(pair))));
+            for left in LeftBehind::of(&pair.bucket.row.settings, &pair.bucket.documents) {
+                named.push(match left {
+                    LeftBehind::Configuration(kind) => {
+                        format!("the {kind} configuration of bucket {}", bucket_name(pair))
+                    }
+                    LeftBehind::Objects(SourceKind::Migration) => {
+                        format!("the migration into bucket {}", bucket_name(pair))
+                    }
+                    LeftBehind::Objects(SourceKind::Origin) => format!("the origin of bucket {}", bucket_name(pair)),
+                });
+            }
         }
         named
     }

@@ -8,16 +8,17 @@
 use std::sync::Arc;
 
 use cairn_catalog::query::{ListBuckets, NamedAccount};
-use cairn_catalog::rows::{BucketAddress, RuleFilter, Selection};
+use cairn_catalog::rows::{BucketAddress, RuleFilter, Selection, SourceKind};
 use cairn_metadata::Redundancy;
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator};
+use cairn_model::buckets::LeftBehind;
 use cairn_model::limits::BUCKETS_PER_QUERY;
 use cairn_replication::compare::{LostOriginals, count_lost_originals};
 use cairn_replication::homes::is_carried;
 use cairn_replication::limits::SKIPPED_REPLICAS_COUNT_WAIT;
 use cairn_replication::rules::ReplicationRoute;
-use cairn_replication::site::LocalBucket;
+use cairn_replication::site::{LocalBucket, announced};
 use cairn_s3::configuration::VersioningConfiguration;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::ClusterId;
@@ -62,6 +63,36 @@ pub(in crate::admin) fn excluded_keys(bucket: &LocalBucket) -> Option<String> {
     let document = bucket.document(BucketConfiguration::Versioning.parameter())?;
     let patterns = VersioningConfiguration::parse(document).ok()?.exclusions.patterns();
     (!patterns.is_empty()).then(|| format!("any objects that are excluded from versioning: {patterns:?}"))
+}
+
+/// Describes the objects that `bucket` and its replicas lack, because only its migration or origin has them.
+pub(in crate::admin) fn unfetched_objects(bucket: &LocalBucket) -> Option<String> {
+    LeftBehind::of(&bucket.row.settings, &bucket.documents).into_iter().find_map(|left| match left {
+        LeftBehind::Objects(source) => Some(unfetched_words(source)),
+        LeftBehind::Configuration(_) => None,
+    })
+}
+
+/// Does the same for the bucket `source`, which replicates to `bucket`. Of another region, only its last announcement
+/// is known.
+pub(super) async fn unfetched_objects_of(
+    model: &Model,
+    source: &BucketAddress,
+    bucket: &LocalBucket,
+) -> Result<Option<String>, AdminError> {
+    let replication = model.replication();
+    if source.cluster == replication.cluster {
+        return Ok(replication.bucket(source).await?.and_then(|source| unfetched_objects(&source)));
+    }
+    let incomplete = announced(&replication.sites, source.cluster).await?.and_then(|last| last.incomplete);
+    let name = bucket_text(&bucket.address);
+    let named = incomplete.iter().flat_map(|incomplete| &incomplete.buckets).find(|named| named.name == name);
+    let kind = named.and_then(|named| SourceKind::ALL.into_iter().find(|kind| kind.cause() == named.cause));
+    Ok(kind.map(unfetched_words))
+}
+
+fn unfetched_words(source: SourceKind) -> String {
+    format!("the objects that only its source has, so it is incomplete by an unknown amount ({})", source.cause())
 }
 
 /// Returns all buckets of an account.

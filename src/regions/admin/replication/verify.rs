@@ -12,7 +12,10 @@ use cairn_replication::limits::UNEQUAL_VERSIONS_NAMED_MAX;
 use cairn_replication::site::{LocalBucket, SiteError};
 use cairn_runtime::boxed;
 
-use super::coverage::{carried_owner_problem, enabled_destinations, excluded_keys, left_out_of, lost_originals};
+use super::coverage::{
+    carried_owner_problem, enabled_destinations, excluded_keys, left_out_of, lost_originals, unfetched_objects,
+    unfetched_objects_of,
+};
 use super::peer::{Task, ask};
 use super::{Direction, ListDirections, ListedDirection, VerifyIdentities, VerifyReplication};
 use crate::failover;
@@ -46,13 +49,15 @@ impl Perform for ListDirections {
             let there = BucketReference::of(model, &other).await?;
             if let Some(route) = bucket.route_to(&other) {
                 let direction = Direction { source: here.clone(), destination: there.clone() };
-                let left_out = left_out_of(route).into_iter().chain(excluded_keys(&bucket));
+                let unfetched = unfetched_objects(&bucket).filter(|_| route.write_back.is_none());
+                let left_out = left_out_of(route).into_iter().chain(excluded_keys(&bucket)).chain(unfetched);
                 let left_out = left_out.chain(lost_originals(model, &bucket, &other).await).collect();
                 directions.push(ListedDirection { direction, left_out });
             }
             if is_within_reach(model, &other).await? {
                 let direction = Direction { source: there, destination: here.clone() };
-                directions.push(ListedDirection { direction, left_out: Vec::new() });
+                let left_out = unfetched_objects_of(model, &other, &bucket).await?.into_iter().collect();
+                directions.push(ListedDirection { direction, left_out });
             }
         }
         Ok(directions)

@@ -27,6 +27,7 @@ const STATES = {
   copying: ["info", "The first pass copies the source"],
   following: ["good", "Passes copy new changes. Once nobody writes to the source, run `cairn migrate finish BUCKET`"],
   paused: ["warning", "No pass runs until the migration is resumed"],
+  suspended: ["bad", "The metadata was restored. Resume or cancel the migration with `cairn migrate`"],
   stopped: ["bad", "Remove the cause, then resume the migration"],
   held: ["bad", "Passes still copy, but remove nothing until you decide"],
   finishing: ["info", "The last pass runs"],
