@@ -3,7 +3,7 @@
 use cairn_catalog::format::EVENTS_FORMAT;
 use cairn_catalog::query::FindAccount;
 use cairn_catalog::reply::Refusal;
-use cairn_metadata::MetadataError;
+use cairn_metadata::{MetadataError, Partner};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_model::limits::{TARGET_ACCOUNTS_MAX, TARGET_CACHE_TIME, TARGET_NAME_BYTES_MAX, TARGETS_MAX};
 use cairn_model::targets::{StoredTarget, TargetRow, is_target_name};
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::key::ShownSecret;
+use crate::redundancy::deadline;
 
 /// The number of buckets that a refusal names, so that the message stays readable.
 const BUCKETS_SHOWN_MAX: usize = 10;
@@ -289,6 +290,8 @@ impl Perform for TestTarget {
         let (context, target) = (by.model.context(), find(by, &self.name).await?);
         let failed = |reason| AdminError::Refused(format!("{} did not take the test event: {reason}", self.about()));
         let settings = by.model.targets().settings(&target).map_err(failed)?;
+        let permit = by.model.metadata().permit_outside(&Partner::Target, deadline(by)).await;
+        permit.map_err(|reason| AdminError::Refused(format!("no test event was sent: {reason}")))?;
         let publisher = cairn_targets::publisher(context, &settings).map_err(failed)?;
         let id = format!("{:016X}", u64::from_be_bytes(context.entropy.bytes()));
         let event = json!({

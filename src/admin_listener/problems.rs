@@ -236,8 +236,8 @@ fn of_slow_devices(page: &StatusPage) -> Vec<Problem> {
 fn of_restore(page: &StatusPage) -> Option<Problem> {
     let taken = page.unfinished_restore.as_ref()?;
     let text = format!(
-        "the metadata was restored or recovered, and may lack the changes after {taken}: no space is freed until you \
-         run `cairn admin metadata finish-restore`"
+        "the metadata was restored or recovered, and may lack the changes after {taken}: no space is freed, and \
+         events, replication, tiers and migrations wait, until you run `cairn admin metadata finish-restore`"
     );
     Some(problem(ProblemKind::RestoreUnfinished, text))
 }

@@ -47,3 +47,6 @@ pub(crate) const WATCHER_PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) const WATCH_LIFETIME: Duration = Duration::from_secs(60);
 /// Pause between two renewals of such a reader. Each is a write to the Raft log.
 pub(crate) const WATCH_RENEWAL_PAUSE: Duration = Duration::from_secs(10);
+
+/// Pause after which a sender asks again for a permit that was withheld.
+pub(crate) const PERMIT_LOOK_PAUSE: Duration = Duration::from_secs(2);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cairn_catalog::query::{FollowedChange, ListedReader};
 use cairn_catalog::rows::{FeedEvent, FeedRow};
-use cairn_metadata::MetadataError;
+use cairn_metadata::{MetadataError, NoPermit, OutsidePermit};
 use cairn_model::Model;
 use cairn_model::targets::Target;
 use cairn_replication::limits::{HELD_LOOK_PAUSE, NEWS_MEMORY_MAX};
@@ -20,7 +20,7 @@ use futures::future::try_join_all;
 use parking_lot::Mutex;
 
 use crate::change::{event_of, row_of};
-use crate::limits::{BATCH_TIME, PLACE_WAIT_MAX, WARNING_PAUSE};
+use crate::limits::{BATCH_TIME, PERMIT_LOOK_PAUSE, PLACE_WAIT_MAX, WARNING_PAUSE};
 use crate::message::Notice;
 use crate::rules::{add_readers, readers_for};
 use crate::source::Source;
@@ -79,7 +79,7 @@ impl TargetOutlet {
     }
 
     /// Sends as many events as the target takes at once, with its present settings. Returns their number.
-    async fn call_once(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
+    async fn call_once(&self, permit: &OutsidePermit, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
         let unread = |error| NotTaken { index: 0, reason: format!("the metadata cannot be read: {error}") };
         let find = || target::find(&self.model, &self.name, &self.source.owner);
         let Some(target) = &find().await.map_err(unread)? else {
@@ -96,7 +96,7 @@ impl TargetOutlet {
         }
         let changes = if target.takes_batches() { changes } else { &changes[..1] };
         let messages = try_join_all(changes.iter().map(|change| self.message(target, change))).await.map_err(unread)?;
-        let result = place.call(target.publisher.publish(&messages)).await;
+        let result = place.call(target.publish(permit, &messages)).await;
         target::count(&self.name, "delivered", result.as_ref().map_or_else(|error| error.taken, |()| messages.len()));
         result.map(|()| messages.len()).map_err(|error| {
             target::count(&self.name, "failed", 1);
@@ -161,11 +161,20 @@ impl Outlet for TargetOutlet {
         if self.name.starts_with(DIRECT) { NEWS_MEMORY_MAX } else { HELD_LOOK_PAUSE }
     }
 
+    async fn is_held(&self) -> bool {
+        matches!(target::permit(&self.model).await, Err(NoPermit::Doubt(_)))
+    }
+
     async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
         let clock = &self.model.context().clock;
+        let Ok(permit) = target::permit(&self.model).await else {
+            // The turn ends within seconds, and the next one does not begin.
+            clock.sleep(PERMIT_LOOK_PAUSE).await;
+            return Ok(0);
+        };
         let (end, mut taken) = (clock.now() + BATCH_TIME, 0);
         while taken < changes.len() && clock.now() < end {
-            let sent = self.call_once(&changes[taken..]).await;
+            let sent = self.call_once(&permit, &changes[taken..]).await;
             taken += sent.map_err(|refusal| NotTaken { index: taken + refusal.index, ..refusal })?;
         }
         Ok(taken)

@@ -7,7 +7,7 @@ use cairn_catalog::query::ListedReader;
 use cairn_catalog::rows::ReaderKind;
 use cairn_jobs::limits::PROBLEMS_PER_SOURCE_MAX;
 use cairn_jobs::{Inquiry, JobError, Problem, ProblemKind};
-use cairn_metadata::MetadataError;
+use cairn_metadata::{MetadataError, Partner};
 use cairn_model::Model;
 use cairn_types::{BucketId, ShardId, UnixMillis};
 
@@ -23,7 +23,9 @@ pub(crate) async fn find(model: &Model, inquiry: &Inquiry) -> Result<Vec<Problem
     readers.sort_by_key(|(_, reader)| Reverse(reader.lag.oldest.map(|oldest| inquiry.now.since(oldest))));
     let paused = paused_buckets(model, &readers).await?;
     let losses = readers.iter().filter_map(|(_, reader)| Some((reader, of_loss(reader, inquiry.now)?)));
-    let running = readers.iter().filter(|(_, reader)| !paused.contains(&reader.bucket));
+    // A doubt is reported by itself. It is not the target that is late then.
+    let is_held = model.metadata().doubts(inquiry.deadline).await?.about(&Partner::Target).is_some();
+    let running = readers.iter().filter(|(_, reader)| !is_held && !paused.contains(&reader.bucket));
     let delays = running.filter_map(|(_, reader)| Some((reader, of_delay(reader, inquiry.now)?)));
     // Each bucket's name costs a query.
     let troubles: Vec<_> = losses.take(PROBLEMS_PER_SOURCE_MAX).chain(delays.take(PROBLEMS_PER_SOURCE_MAX)).collect();

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use cairn_catalog::rows::{FeedRow, ObjectMeta, Requester, VersionRow};
+use cairn_metadata::{Doubt, NoPermit, OutsidePermit};
 use cairn_model::Model;
 use cairn_model::buckets::Bucket;
 use cairn_replication::limits::EVENT_BATCH_MAX;
@@ -14,7 +15,7 @@ use cairn_types::{ObjectKey, UnixMillis};
 use parking_lot::Mutex;
 
 use crate::change::row_of;
-use crate::limits::{READ_QUEUES_MAX, READS_PER_TARGET_MAX};
+use crate::limits::{PERMIT_LOOK_PAUSE, READ_QUEUES_MAX, READS_PER_TARGET_MAX};
 use crate::message::Notice;
 use crate::source::Source;
 use crate::target;
@@ -86,13 +87,26 @@ impl ReadQueues {
     async fn drain(&self, name: &str) {
         while let Some(batch) = self.next_batch(name) {
             let mut taken = 0;
-            if let Ok(Some(target)) = target::find(&self.model, name, &batch[0].read.source.owner).await {
+            if let Some(permit) = self.wait_for_permit().await
+                && let Ok(Some(target)) = target::find(&self.model, name, &batch[0].read.source.owner).await
+            {
                 let messages: Vec<_> =
                     batch.iter().map(|queued| queued.read.notice().message(&target, &queued.rule_id)).collect();
-                taken = target.publisher.publish(&messages).await.map_or_else(|error| error.taken, |()| batch.len());
+                taken = target.publish(&permit, &messages).await.map_or_else(|error| error.taken, |()| batch.len());
             }
             target::count(name, "delivered", taken);
             target::count(name, "dropped", batch.len() - taken);
+        }
+    }
+
+    /// Returns `None` in a rehearsal, which never gets a permit.
+    async fn wait_for_permit(&self) -> Option<OutsidePermit> {
+        loop {
+            match target::permit(&self.model).await {
+                Ok(permit) => return Some(permit),
+                Err(NoPermit::Doubt(Doubt::Rehearsal)) => return None,
+                Err(_) => self.model.context().clock.sleep(PERMIT_LOOK_PAUSE).await,
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use cairn_catalog::command::{AddReader, SetBucketDocument};
 use cairn_catalog::limits::SUBSCRIBERS_PER_KIND_MAX;
 use cairn_catalog::rows::ReaderKind;
-use cairn_metadata::{MetadataError, set_bucket_document};
+use cairn_metadata::{MetadataError, NoPermit, OutsidePermit, set_bucket_document};
 use cairn_model::Model;
 use cairn_model::buckets::Bucket;
 use cairn_model::targets::Target;
@@ -27,10 +27,10 @@ use crate::deadline;
 use crate::limits::STORED_RULES_MAX;
 use crate::message::test_event;
 use crate::source::Source;
-use crate::target::{DIRECT, shown_name};
+use crate::target::{self, DIRECT, shown_name};
 
 /// Returns the document in which `new` replaces the bucket's rules. With `test`, the targets of changed rules must take
-/// a test event that has these ids.
+/// a test event that has these ids, unless the cluster is in doubt.
 ///
 /// # Errors
 /// `InvalidArgument`; `OperationAborted` if too many ended rules still have waiting events.
@@ -55,9 +55,15 @@ pub async fn prepare(
     }
     rules.replace(dated, source.config_version.next());
     check_size(&rules)?;
-    if let Some(ids) = test {
+    if let Some(ids) = test.filter(|_| !untested.is_empty()) {
+        let permit = match target::permit(model).await {
+            Ok(permit) => permit,
+            // After a restore, the owner must be able to set the lost rules again.
+            Err(NoPermit::Doubt(_)) => return Ok(rules),
+            Err(NoPermit::Unknown(_)) => return Err(S3ErrorCode::ServiceUnavailable.into()),
+        };
         let message = [test_event(&source.name, model.context().clock.wall(), *ids)];
-        try_join_all(untested.iter().map(|(name, target)| try_target(name, target, &message))).await?;
+        try_join_all(untested.iter().map(|(name, target)| try_target(&permit, name, target, &message))).await?;
     }
     Ok(rules)
 }
@@ -94,8 +100,8 @@ fn check_size(rules: &NotificationRules) -> Result<(), S3Error> {
     Ok(())
 }
 
-async fn try_target(name: &str, target: &Target, message: &[Message]) -> Result<(), S3Error> {
-    target.publisher.publish(message).await.map_err(|error| {
+async fn try_target(permit: &OutsidePermit, name: &str, target: &Target, message: &[Message]) -> Result<(), S3Error> {
+    target.publish(permit, message).await.map_err(|error| {
         // The reason can name the address of a target, which only administrators may know.
         let message = match shown_name(name) {
             DIRECT => format!("A webhook did not take the test event: {}", error.reason),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_metadata::MetadataError;
+use cairn_metadata::{MetadataError, NoPermit, OutsidePermit, Partner};
 use cairn_model::Model;
 use cairn_model::targets::Target;
 use cairn_types::CanonicalId;
@@ -26,4 +26,9 @@ pub(crate) async fn find(model: &Model, name: &str, owner: &CanonicalId) -> Resu
 pub(crate) fn count(name: &str, outcome: &'static str, events: usize) {
     metrics::counter!("cairn_events_total", "target" => shown_name(name).to_owned(), "outcome" => outcome)
         .increment(events as u64);
+}
+
+/// Asks for the permit to send events.
+pub(crate) async fn permit(model: &Model) -> Result<OutsidePermit, NoPermit> {
+    model.metadata().permit_outside(&Partner::Target, crate::deadline(model)).await
 }

@@ -184,11 +184,11 @@ impl UpkeepJob {
     async fn remove_drained_readers(&self, source: &Source) -> Result<(), MetadataError> {
         // List them again, because the bucket may have had changes between the first listing and its deletion.
         let readers = self.readers(Some(source.id)).await?;
+        let now = self.model.metadata().trusted_now(deadline(&self.model)).await?;
         for (_, reader) in &readers {
             let is_drained = |other: &ListedReader| other.lag.changes == 0 && other.row.loss.is_none();
             let kept = if reader.row.name.starts_with(DIRECT) { ORPHANED_DIRECT_KEPT } else { ORPHANED_EVENTS_KEPT };
-            let is_dead =
-                !reader.row.holds.is_empty() && self.model.context().clock.wall().since(reader.head.time) >= kept;
+            let is_dead = !reader.row.holds.is_empty() && now.since(reader.head.time) >= kept;
             if is_dead || readers.iter().all(|(_, other)| other.id != reader.id || is_drained(other)) {
                 target::count(&reader.row.name, "dropped", reader.lag.changes as usize);
                 self.remove(source, reader).await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cairn_catalog::query::{GetJobOrders, JobOrders};
 use cairn_catalog::rows::{JobReportRow, JobRow};
-use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_metadata::{MetadataClient, MetadataError, NoPermit, Route};
 use cairn_runtime::select::{Either, select, select3};
 use cairn_runtime::{Clock, Instant, OnExit, Tasks, boxed};
 use parking_lot::Mutex;
@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 
 use crate::limits::{JITTER_MAX, ORDERS_PAUSE};
 use crate::report::{Report, pause_between};
-use crate::{Job, Pass, Seat, deadline, has_job_rows};
+use crate::{InDoubt, Job, Pass, Seat, deadline, has_job_rows};
 
 /// Runs the jobs of a process. Clones share their state.
 #[derive(Clone)]
@@ -137,8 +137,12 @@ impl Worker {
         loop {
             select(self.until(|| self.open_request().is_some()), self.clock().sleep(self.jittered(pause))).await;
             self.until(|| !self.orders().paused).await;
-            pause = match self.is_chosen().await {
+            pause = match self.may_run(job).await {
                 Ok(true) => self.run_pass(job).await,
+                Err(NoPermit::Doubt(_)) => {
+                    self.clock().sleep(ORDERS_PAUSE).await;
+                    Duration::ZERO
+                }
                 chosen => {
                     if let Err(error) = chosen {
                         tracing::debug!(job = self.name, %error, "cannot find out whether to run a job");
@@ -154,13 +158,17 @@ impl Worker {
 
     /// Returns whether this process has to run the next pass. Reads the orders anew, so that a pause that was stored
     /// before is obeyed, also just after a restart.
-    async fn is_chosen(&self) -> Result<bool, MetadataError> {
+    async fn may_run(&self, job: &dyn Job) -> Result<bool, NoPermit> {
         if !self.seat.is_chosen().await? {
             // Another gateway reports now. An old report of this one must not replace its row.
             *self.report.lock() = Report::default();
             return Ok(false);
         }
-        self.runner.read_orders().await.map(|()| true)
+        self.runner.read_orders().await?;
+        if job.plan().in_doubt == InDoubt::Waits {
+            self.client().permit_deletion(deadline(self.client())).await?;
+        }
+        Ok(true)
     }
 
     /// Runs a pass, unless the job is paused. Returns the time until the next pass.

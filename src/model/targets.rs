@@ -13,7 +13,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, ReaderKind};
 use cairn_encryption::KeyRing;
 use cairn_http_client::OutboundAllow;
-use cairn_metadata::{MetadataError, Route, WriterSession};
+use cairn_metadata::{MetadataError, OutsidePermit, Route, WriterSession};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_targets::{Kind, Message, PublishError, Publisher, RedisFormat, Settings, Window};
 use cairn_types::record::{Record, record};
@@ -53,13 +53,17 @@ pub struct Target {
     pub wants_test_event: bool,
     /// Whether the target keeps one entry for each key, instead of a list of events.
     pub mirrors_keys: bool,
-    pub publisher: Arc<dyn Publisher>,
+    publisher: Arc<dyn Publisher>,
     /// Paces the events of feeds. Test events and reads pass it by.
     pub window: Window,
     row: TargetRow,
 }
 
 impl Target {
+    pub async fn publish(&self, _permit: &OutsidePermit, messages: &[Message]) -> Result<(), PublishError> {
+        self.publisher.publish(messages).await
+    }
+
     pub fn takes_batches(&self) -> bool {
         self.row.kind != Kind::Webhook
     }

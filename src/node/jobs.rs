@@ -19,7 +19,7 @@ use cairn_types::NodeId;
 use super::backups::Backups;
 use super::process::Process;
 use super::standing_rules;
-use super::status::{LinkProblems, ProcessProblems};
+use super::status::{DoubtProblems, LinkProblems, ProcessProblems};
 
 /// Returns the jobs that run in the oldest gateway.
 pub(super) fn gateway_jobs(
@@ -61,5 +61,6 @@ pub(super) fn problem_sources(model: &Model, own: NodeId, jobs: &[Arc<dyn Job>])
     let mut sources = standing_rules::sources(model, jobs);
     sources.push(NamedSource { name: "the processes", source: Arc::new(processes) });
     sources.push(NamedSource { name: "the region links", source: Arc::new(links) });
+    sources.push(NamedSource { name: "the doubts", source: Arc::new(DoubtProblems(model.metadata().clone())) });
     sources
 }

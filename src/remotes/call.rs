@@ -32,8 +32,13 @@ pub enum Payload<'a> {
 }
 
 impl<'a> Call<'a> {
-    /// Begins a call about an object, or about the bucket if `key` is empty.
-    pub fn new(method: Method, key: &'a str) -> Self {
+    /// Begins a GET of an object, or of the bucket if `key` is empty.
+    pub fn get(key: &'a str) -> Self {
+        Self::new(Method::GET, key)
+    }
+
+    /// Private to the crate, so that no other crate can begin a change without a permit.
+    pub(crate) fn new(method: Method, key: &'a str) -> Self {
         Self {
             method,
             key,
@@ -80,7 +85,8 @@ impl<'a> Call<'a> {
         self.header("content-md5", STANDARD.encode(Md5Digest::of(&body).0)).body(Payload::Whole(body))
     }
 
-    pub(crate) fn version(self, version_id: Option<&'a str>) -> Self {
+    /// Names a version, or a generation at Google. An empty id names the null version.
+    pub fn version(self, version_id: Option<&'a str>) -> Self {
         Self { version_id, ..self }
     }
 

@@ -57,9 +57,18 @@ impl<'a> ObjectName<'a> {
         Self { key, version_id: None }
     }
 
-    /// Begins a call about this version.
-    pub fn call(self, method: Method) -> Call<'a> {
+    /// Begins a HEAD of this version.
+    pub fn head(self) -> Call<'a> {
+        self.call(Method::HEAD)
+    }
+
+    pub(crate) fn call(self, method: Method) -> Call<'a> {
         Call::new(method, self.key).version(self.version_id)
+    }
+
+    /// Begins a PUT or a DELETE about this version.
+    pub fn change(self, permit: &cairn_metadata::OutsidePermit, method: Method) -> Call<'a> {
+        Call::change(permit, method, self.key).version(self.version_id)
     }
 
     /// Returns the id, unless this is the latest or the null version.

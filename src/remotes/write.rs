@@ -66,11 +66,11 @@ impl RemoteBucket {
 
     /// Aborts all open multipart uploads of a key.
     #[boxed]
-    pub async fn abort_uploads(&self, key: &str) -> Result<(), CallError> {
+    pub async fn abort_uploads(&self, permit: &OutsidePermit, key: &str) -> Result<(), CallError> {
         let call = Call::new(Method::GET, "").query("uploads", "").query("prefix", key);
         for upload in self.element(&call, "ListMultipartUploadsResult").await?.children {
             if let Some(id) = upload.value("UploadId").filter(|_| upload.exact("Key") == key) {
-                self.upload(key, id).abort().await?;
+                self.upload(key, id).abort(permit).await?;
             }
         }
         Ok(())
@@ -83,8 +83,8 @@ impl<'a> Multipart<'a> {
     }
 
     /// Returns the call that sends a part, still without its body. Parts are counted from 1.
-    pub fn part(&self, number: u64) -> Call<'a> {
-        self.call(Method::PUT).query("partNumber", number.to_string())
+    pub fn part(&self, permit: &OutsidePermit, number: u64) -> Call<'a> {
+        self.change(permit, Method::PUT).query("partNumber", number.to_string())
     }
 
     /// Sends a call from [`Self::part`], and returns the part's ETag as given.
@@ -106,15 +106,19 @@ impl<'a> Multipart<'a> {
     }
 
     #[boxed]
-    pub async fn abort(&self) -> Result<(), CallError> {
-        match self.bucket.send(&self.call(Method::DELETE)).await {
+    pub async fn abort(&self, permit: &OutsidePermit) -> Result<(), CallError> {
+        match self.bucket.send(&self.change(permit, Method::DELETE)).await {
             Err(error) if !error.has_code("NoSuchUpload") => Err(error),
             _ => Ok(()),
         }
     }
 
-    /// Begins a call about this upload.
-    pub fn call(&self, method: Method) -> Call<'a> {
-        Call::new(method, self.key).query("uploadId", &self.id)
+    /// Begins the call that lists the parts.
+    pub fn list_parts(&self) -> Call<'a> {
+        Call::get(self.key).query("uploadId", &self.id)
+    }
+
+    fn change(&self, permit: &OutsidePermit, method: Method) -> Call<'a> {
+        Call::change(permit, method, self.key).query("uploadId", &self.id)
     }
 }

@@ -125,7 +125,7 @@ impl Collector {
         // `unroll` splits the garbage rows of uploads and buckets into one row per run. It deletes no fragment, so it
         // is safe even while a restore from a backup is unfinished.
         let snapshot = garbage::unroll(&round, &mut collected).await;
-        if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) {
+        if round.check_may_delete().await.map(drop) == Err(CollectError::UnfinishedRestore) {
             collected.add(degraded::clear(&round, Some(DEGRADED_PAGES_PER_TURN)).await);
             return collected;
         }
@@ -145,7 +145,7 @@ impl Collector {
 
     pub(crate) async fn sweep_turn(&self, disks: &mut OwnDisks) -> CollectionReport {
         match self.begin(SWEEP_TURN_MAX).await {
-            Ok(round) if round.check_may_delete().await == Err(CollectError::UnfinishedRestore) => {
+            Ok(round) if round.check_may_delete().await.map(drop) == Err(CollectError::UnfinishedRestore) => {
                 CollectionReport::default()
             }
             Ok(round) => disks.sweep(&round).await,

@@ -8,7 +8,7 @@ use cairn_catalog::command::TypedCommand;
 use cairn_catalog::query::{RunBlobs, TypedQuery};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BlobPlace;
-use cairn_metadata::{AnswerAt, MetadataError, Route};
+use cairn_metadata::{AnswerAt, DeletionPermit, MetadataError, NoPermit, Route};
 use cairn_runtime::{Clock, Instant};
 use cairn_types::{Label, ShardId};
 
@@ -48,12 +48,13 @@ impl Round {
 
     /// Fails while a restore of the metadata from a backup is unfinished. The restored metadata does not know the blobs
     /// that were written after the backup. Their fragments look unreferenced, but might be the only copy of the data.
-    pub(crate) async fn check_may_delete(&self) -> Result<(), CollectError> {
-        match self.core.client.has_unfinished_restore(self.call_deadline()).await {
-            Ok(false) => Ok(()),
-            Ok(true) => Err(CollectError::UnfinishedRestore),
-            Err(source) => Err(CollectError::Shard { shard: ShardId::ROOT, step: ShardStep::ReadCluster, source }),
-        }
+    pub(crate) async fn check_may_delete(&self) -> Result<DeletionPermit, CollectError> {
+        self.core.client.permit_deletion(self.call_deadline()).await.map_err(|reason| match reason {
+            NoPermit::Doubt(_) => CollectError::UnfinishedRestore,
+            NoPermit::Unknown(source) => {
+                CollectError::Shard { shard: ShardId::ROOT, step: ShardStep::ReadCluster, source }
+            }
+        })
     }
 
     /// Waits until `when`, but not longer than the round's deadline.

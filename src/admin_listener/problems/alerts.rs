@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cairn_jobs::ProblemKind as Kind;
+use cairn_jobs::{ProblemKind as Kind, Scope};
 
 const RULES: &str = include_str!("../../../deploy/monitoring/alerts.yml");
 
@@ -74,7 +74,8 @@ fn every_alert_has_a_kind_of_problem() {
 fn every_kind_of_problem_has_an_alert() {
     let (_, rule) = rules().find(|(name, _)| *name == CATCH_ALL).expect("the alert exists");
     let listed: BTreeSet<&str> = rule.split(['"', '|']).collect();
-    for kind in Kind::ALL {
+    // The metric does not count notices.
+    for kind in Kind::ALL.iter().filter(|kind| kind.scope() != Scope::Notice) {
         assert!(listed.contains(kind.label()) || KINDS_OF_ALERTS.iter().any(|(_, other)| other == kind), "{kind:?}");
     }
 }

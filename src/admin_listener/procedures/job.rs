@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cairn_catalog::command::{JobOrder, OrderJob};
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_jobs::{JobState, JobStatus, RunsOn};
-use cairn_metadata::Route;
+use cairn_metadata::{Doubt, Route};
 use cairn_model::unfinished_upgrade;
 use cairn_runtime::boxed;
 use cairn_types::ErrorKind;
@@ -28,7 +28,7 @@ pub struct JobList {
 pub struct JobLine {
     pub name: String,
     pub runs_on: String,
-    /// `waiting`, `running`, `failed`, `paused`, `unused` or `no-replicator`.
+    /// `waiting`, `running`, `failed`, `paused`, `held`, `unused` or `no-replicator`.
     pub state: String,
     pub overdue: bool,
     pub running_since: Option<String>,
@@ -92,6 +92,7 @@ fn state_name(state: JobState) -> &'static str {
         JobState::Paused => "paused",
         JobState::Unused => "unused",
         JobState::NoReplicator => "no-replicator",
+        JobState::Held => "held",
         JobState::Running => "running",
         JobState::Failed => "failed",
         JobState::Waiting => "waiting",
@@ -107,7 +108,7 @@ impl Procedure for ListJobs {
     }
 }
 
-/// Refused while the job is paused. Does nothing if the job is unused.
+/// Refused while the job is paused or held. Does nothing if the job is unused.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunJob {
@@ -160,6 +161,9 @@ async fn give_order(parts: &ProcessParts, name: &str, order: JobOrder) -> Result
     if order == JobOrder::Run && job.is_paused() {
         let message = format!("the job {name} is paused: run `cairn admin job resume {name}` first");
         return Err(ProcedureError::conflict(message));
+    }
+    if order == JobOrder::Run && job.state == state_name(JobState::Held) {
+        return Err(ProcedureError::conflict(format!("the job {name} is held, because {}", Doubt::Restore)));
     }
     if order == JobOrder::Run && job.is_unused() {
         return Ok(job);

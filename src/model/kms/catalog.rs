@@ -65,12 +65,16 @@ impl KeyCatalog {
     /// Returns the keys that use a service, but at most [`KEYS_LISTED`].
     #[boxed]
     pub async fn keys_of_service(&self, service: &str) -> Result<Vec<FoundKey>, KeyError> {
-        let uses = |key: &KmsKey| key.transit.as_ref().is_some_and(|key| key.service == service) && !self.is_due(key);
+        let uses = |key: &KmsKey| key.transit.as_ref().is_some_and(|key| key.service == service);
         let (mut keys, mut next) = (Vec::new(), Some(String::new()));
         while let Some(after) = next {
             let page = self.list_all(&after, KEYS_LISTED).await?;
             next = page.keys.last().filter(|_| page.more).map(|last| last.id.document_name());
-            keys.extend(page.keys.into_iter().filter(|found| uses(&found.key)));
+            for found in page.keys {
+                if uses(&found.key) && !self.is_due(&found.key).await? {
+                    keys.push(found);
+                }
+            }
             keys.truncate(KEYS_LISTED as usize);
         }
         Ok(keys)
@@ -84,7 +88,7 @@ impl KeyCatalog {
     pub async fn create(&self, id: &KeyId, description: &str, transit: Option<TransitKey>) -> Result<(), KeyError> {
         // An old key with this name may be past its deletion time and still have a row. The new key replaces that row.
         let check = match self.read(id).await {
-            Ok(found) if self.is_due(&found.key) => VersionCheck::Is(found.version),
+            Ok(found) if self.is_due(&found.key).await? => VersionCheck::Is(found.version),
             Ok(_) => return Err(KeyError::Exists(id.to_string())),
             Err(KeyError::NotFound(_)) => VersionCheck::Absent,
             Err(error) => return Err(error),
@@ -143,7 +147,7 @@ impl KeyCatalog {
             let page = self.list(account, &after, KEYS_LISTED).await?;
             for found in page.keys {
                 after = found.id.name.to_string();
-                if !self.is_due(&found.key) {
+                if !self.is_due(&found.key).await? {
                     all.insert(after.clone(), KeySettings::of(found.key));
                 }
             }
@@ -162,7 +166,7 @@ impl KeyCatalog {
     #[boxed]
     pub async fn give_settings(&self, id: &KeyId, wanted: &KeySettings) -> Result<(), KeyError> {
         let (check, stored) = match self.read(id).await {
-            Ok(found) if self.is_due(&found.key) => (VersionCheck::Is(found.version), KmsKey::default()),
+            Ok(found) if self.is_due(&found.key).await? => (VersionCheck::Is(found.version), KmsKey::default()),
             Ok(found) => (VersionCheck::Is(found.version), found.key),
             Err(KeyError::NotFound(_)) => (VersionCheck::Absent, KmsKey::default()),
             Err(error) => return Err(error),
@@ -289,16 +293,19 @@ impl KeyCatalog {
     }
 
     /// Returns whether the scheduled deletion time of a key has passed. Such a key no longer exists for clients, even
-    /// if its row is still stored.
-    fn is_due(&self, key: &KmsKey) -> bool {
-        key.delete_at.is_some_and(|at| at <= self.context.clock.wall())
+    /// if its row is still stored. It goes by the trusted time, so the deletion can be cancelled after a clock's jump.
+    async fn is_due(&self, key: &KmsKey) -> Result<bool, KeyError> {
+        match key.delete_at {
+            Some(at) if at <= self.context.clock.wall() => Ok(at <= self.documents.trusted_now().await?),
+            _ => Ok(false),
+        }
     }
 
     /// Returns a key, unless it is due for deletion.
     #[boxed]
     pub async fn find(&self, id: &KeyId) -> Result<FoundKey, KeyError> {
         let found = self.read(id).await?;
-        if self.is_due(&found.key) { Err(KeyError::NotFound(id.to_string())) } else { Ok(found) }
+        if self.is_due(&found.key).await? { Err(KeyError::NotFound(id.to_string())) } else { Ok(found) }
     }
 
     async fn read(&self, id: &KeyId) -> Result<FoundKey, KeyError> {

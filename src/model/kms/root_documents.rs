@@ -3,9 +3,9 @@
 use cairn_catalog::command::PutIdentityDocument;
 use cairn_catalog::query::{FindAccount, TypedQuery};
 use cairn_catalog::rows::AliasKind;
-use cairn_metadata::{Route, WriterSession};
+use cairn_metadata::{DeletionPermit, NoPermit, Route, WriterSession};
 use cairn_runtime::{Context, Instant};
-use cairn_types::CanonicalId;
+use cairn_types::{CanonicalId, UnixMillis};
 use tokio::sync::OnceCell;
 
 use super::{KeyError, ROOT_ACCOUNT};
@@ -40,6 +40,14 @@ impl RootDocuments {
             Ok(found.id)
         };
         self.root.get_or_try_init(find).await.cloned()
+    }
+
+    pub(super) async fn permit_deletion(&self) -> Result<DeletionPermit, NoPermit> {
+        self.session.client().permit_deletion(self.deadline()).await
+    }
+
+    pub(super) async fn trusted_now(&self) -> Result<UnixMillis, KeyError> {
+        self.session.client().trusted_now(self.deadline()).await.map_err(KeyError::Catalog)
     }
 
     fn deadline(&self) -> Instant {

@@ -9,7 +9,7 @@ use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
 use cairn_catalog::query::{BodyRange, FindBucket, ListPosition, ListUsageLines, LookupTarget};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketSettings, Hour, ObjectMeta, RESERVED_NAMESPACE, Row, UsageLine, UsageObject};
-use cairn_metadata::{MetadataError, NewBucket, Route, create_bucket, record_configuration};
+use cairn_metadata::{DeletionPermit, MetadataError, NewBucket, Route, create_bucket, record_configuration};
 use cairn_objects::{
     DeleteRequest, ListRequest, ObjectError, Objects, PutRequest, ReadRequest, StageError, StageTarget,
 };
@@ -23,7 +23,7 @@ use crate::Model;
 use crate::admin::AdminError;
 use crate::buckets::Bucket;
 use crate::generic_error::Chain;
-use crate::limits::{USAGE_HOURS_EXPIRED_MAX, USAGE_OBJECTS_PER_STEP};
+use crate::limits::{USAGE_HOURS_EXPIRED_MAX, USAGE_KEPT_HOURS, USAGE_OBJECTS_PER_STEP};
 
 const BUCKET: &str = "usage";
 
@@ -127,8 +127,9 @@ impl<'a> Archive<'a> {
         Ok(())
     }
 
-    /// Deletes the oldest few hours before `end`.
-    pub(super) async fn expire(&self, end: Hour) -> Result<(), ArchiveError> {
+    /// Deletes the oldest few hours that have been kept for long enough.
+    pub(super) async fn expire(&self, permit: &DeletionPermit) -> Result<(), ArchiveError> {
+        let end = Hour::of(permit.now()).minus(USAGE_KEPT_HOURS);
         let mut hours = BTreeSet::new();
         loop {
             let keys = self.keys("", end).await?;

@@ -40,6 +40,9 @@ pub trait Outlet: Send + Sync {
     /// Returns how often a held lane must check whether its event was skipped or its target has changed.
     fn look_pause(&self) -> Duration;
 
+    /// Returns whether the cluster is in doubt, so that all events must wait.
+    async fn is_held(&self) -> bool;
+
     /// Sends the events of wanted changes, which have distinct object keys. Returns how many the target has taken:
     /// all, unless it is slow or busy. Safe to cancel.
     async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken>;

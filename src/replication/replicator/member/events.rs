@@ -58,7 +58,7 @@ async fn send_unless_paused(
     courier: EventCourier,
     woken: &Notify,
 ) -> Result<Next, SiteError> {
-    if member.replication.host.is_paused(courier.outlet.owner()).await? {
+    if courier.outlet.is_held().await || member.replication.host.is_paused(courier.outlet.owner()).await? {
         return Ok(Next::After(DISABLED_LOOK_PAUSE));
     }
     Ok(follow::take_turn(member, name, courier, woken).await?)
