@@ -34,7 +34,7 @@ BODY = body_of("any", 50_000)
 
 
 def runbook(store, heading, words="", replace=None):
-    """Finds the code block with `words` under `heading` in docs/operate/backup.md. Runs it in the store's folder."""
+    """Finds the code block with `words` under `heading` in the manual. Runs it in the store's folder."""
     environment = {**root_environment(), "CAIRN_ADMIN_ENDPOINT": store.admin.url}
     return manual.run(heading, words, replace=replace, environment=environment, cwd=store.directory)
 
@@ -386,6 +386,7 @@ def test_waiting_events_and_a_journal_go_on_after_a_restore(own_server):
         restore_server(own_server)
         hook.answer = lambda _: 200
         (s3 := own_server.s3()).put_object(Bucket=BUCKET, Key="new")
+        own_server.admin.command("metadata", "finish-restore")
         assert hook.histories(2) == {"waiting": ["ObjectCreated:Put"], "new": ["ObjectCreated:Put"]}
     flush(own_server, BUCKET)
     missing, *changes = lines_in(s3, "logs")
