@@ -2,13 +2,13 @@
 //! come from this table. [`crate::route`] explains the columns.
 
 use cairn_admin::{
-    account, class, clock, disk, domain, explain, group, identity_import, key, key_import, kms, kms_service, ldap, limit,
-    metering, node, origin, policy, provider, quota, remote, role, target, tier, user,
+    account, class, clock, disk, domain, explain, group, identity_import, key, key_import, kms, kms_service, ldap,
+    limit, metering, node, origin, policy, provider, quota, remote, role, target, tier, user,
 };
 use cairn_events::backlog;
 use cairn_lifecycle::preview;
 use cairn_migration::{admin as migration, plan, verify};
-use cairn_regions::admin::{failover, region, replication};
+use cairn_regions::admin::{failover, reclaim, region, replication};
 
 use crate::route::routes;
 use crate::{HealPage, StatusPage, pages, procedures};
@@ -311,6 +311,8 @@ routes! {
         POST "/admin/v1/tier/check", Administrator, Perform(tier::CheckTier);
         /// Begins to bring all versions back from a tier.
         POST "/admin/v1/tier/recall", Administrator, Perform(tier::RecallTier);
+        /// Takes a tier from another cluster with this cluster's id, or says what that cluster would lose.
+        POST "/admin/v1/tier/reclaim", Administrator, Perform(tier::ReclaimTier);
         /// Removes a tier that nothing uses.
         POST "/admin/v1/tier/remove", Administrator, Perform(tier::RemoveTier);
     }
@@ -341,6 +343,8 @@ routes! {
         POST "/admin/v1/metadata/remove", Administrator, Procedure(procedures::RemoveMetadataNode);
         /// Begins a backup of the metadata, or returns its next bytes.
         POST "/admin/v1/metadata/backup", Administrator, Procedure(procedures::ReadBackup);
+        /// Takes the place of the backups over from another cluster with this id.
+        POST "/admin/v1/metadata/reclaim-backups", Administrator, Procedure(procedures::ReclaimBackups);
         /// Does one step of comparing restored metadata with the disks.
         POST "/admin/v1/metadata/check-restore", Administrator, Procedure(procedures::CheckRestore);
         /// Lists the work that each job and each bucket's rules take up once the restore is finished.
@@ -359,6 +363,8 @@ routes! {
         POST "/admin/v1/region/set", Administrator, Perform(region::SetRegion);
         /// Removes the link with a region.
         POST "/admin/v1/region/remove", Administrator, Perform(region::RemoveRegion);
+        /// Makes this cluster the one that a linked region follows, after a restore or after a copy has run.
+        POST "/admin/v1/region/reclaim", Administrator, Perform(reclaim::ReclaimRegion);
     }
     "Failover" {
         /// Carries accounts of this region to a linked region.

@@ -13,6 +13,9 @@ pub const CARRIED_ACCOUNTS_MAX: usize = 256;
 pub const HOME_ANSWER_BYTES_MAX: usize = 8 * MIB as usize;
 /// Number of accounts, rows or buckets that one step of a failover works on at the same time.
 pub const HOME_STEPS_AT_ONCE: usize = 16;
+/// Maximum number of attempts to give an account the state of its copy. An attempt fails if somebody changes the account
+/// at the same time.
+pub const TAKE_BACK_ATTEMPTS_MAX: usize = 3;
 /// Maximum number of users, access keys or policies in one page from the catalog.
 pub const IDENTITIES_PER_QUERY: u32 = 1_000;
 /// How far the *term* of another region's failover may be ahead of this region's clock. Each failover (*move*) has a
@@ -91,3 +94,6 @@ pub const PEER_SIGN_OF_LIFE_PERIOD: Duration = Duration::from_secs(2);
 
 /// A handover names at most this many of the versions that differ, so that its message stays readable.
 pub(crate) const HANDOVER_VERSIONS_NAMED_MAX: usize = 20;
+
+/// Longest wait of a process's first call for the answer whether the cluster is a rehearsal.
+pub(crate) const REHEARSAL_CHECK_WAIT_MAX: Duration = Duration::from_secs(10);

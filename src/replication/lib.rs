@@ -19,6 +19,7 @@ mod reports;
 pub mod rules;
 pub mod ship;
 pub mod site;
+pub mod stamps;
 pub mod status;
 
 pub use cairn_remotes::throttle;

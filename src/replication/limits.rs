@@ -285,3 +285,20 @@ pub(crate) const QUIET_ROUTES_MAX: usize = 8;
 pub(crate) const QUIET_ROUTE_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
 /// Longest wait of the status page for a destination. The page allows 2.5 s for all problems of replication.
 pub(crate) const PROBLEM_CALL_WAIT_MAX: std::time::Duration = std::time::Duration::from_millis(1_500);
+
+/// Number of its last stamps that a region keeps for a link. Lower counters count as its own past, so any number is
+/// safe for the region itself. A copy is recognised if it has parted from the region within the kept stamps, or is
+/// behind.
+pub const STAMPS_KEPT: usize = 32;
+/// A reclaim raises the counter by this much: far more than the other cluster can count while the command runs.
+pub const RECLAIM_LEAP: u64 = 1_000;
+/// Time for which a region's word holds that it has seen no newer state. A replicator asks every [`ANNOUNCE_PAUSE`].
+pub const STAMP_CHECK_AGE_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+/// Pause between two new stamps on an idle link. Each stamp costs one command in each region.
+pub const STAMP_IDLE_PAUSE: std::time::Duration = std::time::Duration::from_secs(60);
+/// Shortest pause between two stored notes that an older cluster calls.
+pub const OLDER_NOTE_PAUSE: std::time::Duration = std::time::Duration::from_secs(60);
+/// Time for which the status reports an older cluster after its last noted call.
+pub const OLDER_SHOWN_FOR: std::time::Duration = std::time::Duration::from_secs(300);
+/// Pause between two looks at whether the doubt has ended for which a delivery waits.
+pub const DOUBT_LOOK_PAUSE: std::time::Duration = std::time::Duration::from_secs(2);

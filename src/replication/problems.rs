@@ -86,6 +86,7 @@ impl ProblemSource for ReplicationProblems {
             examinations.push(self.examine(route, &reports));
         }
         let mut problems = self.of_regions(&reports).await?;
+        problems.extend(self.of_older_regions().await?);
         problems.extend(try_join_all(examinations).await?.into_iter().flatten());
         Ok(problems)
     }
@@ -107,6 +108,23 @@ impl ReplicationProblems {
                     region.name, found.problem
                 );
                 problems.push(Problem::new(ProblemKind::ReplicationLate, text));
+            }
+        }
+        Ok(problems)
+    }
+
+    /// Reports the linked regions in whose name an older cluster calls.
+    async fn of_older_regions(&self) -> Result<Vec<Problem>, JobError> {
+        let mut problems = Vec::new();
+        for region in self.replication.regions.all().await? {
+            let seen = self.replication.sites.seen_stamps(region.cluster).await?;
+            if seen.has_older_caller(self.replication.context.clock.wall()) {
+                let text = format!(
+                    "an older state of the region {} runs, and this cluster takes no changes from it: stop it if it is \
+                     a copy. If it is the real region, run `cairn admin region reclaim` there",
+                    region.name
+                );
+                problems.push(Problem::new(ProblemKind::Contested, text));
             }
         }
         Ok(problems)

@@ -52,7 +52,7 @@ impl Replication {
     pub fn new(parts: ReplicationParts) -> Self {
         let ReplicationParts { context, objects, cluster, regions, link, host, remotes } = parts;
         let local = LocalSite::new(context.clone(), objects.clone(), cluster, Arc::clone(&host));
-        let sites = Sites::new(local, Arc::clone(&link));
+        let sites = Sites::new(local, Arc::clone(&link), regions.clone());
         let (remote_states, new_work) = (Arc::default(), Arc::default());
         let owners = Arc::default();
         Self { context, objects, cluster, regions, link, host, sites, remotes, remote_states, new_work, owners }

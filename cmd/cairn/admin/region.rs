@@ -1,9 +1,11 @@
 //! The commands of `cairn admin region`.
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use cairn_model::admin::AccountReference;
+use cairn_regions::admin::reclaim::{LinkReclaim, ReclaimRegion};
 use cairn_regions::admin::region::{
     Endpoints, InviteRegion, JoinRegion, ListRegions, RegionInfo, RegionInvited, RegionJoined, RegionList,
     RemoveRegion, SetRegion,
@@ -72,7 +74,54 @@ pub(super) fn command() -> Command {
             api_command("remove", "Ends the link with a region and revokes its key. Rules and replicas stay")
                 .arg(region()),
         )
+        .subcommand(reclaim_command().arg(region()))
         .subcommands(super::failover::commands())
+}
+
+fn reclaim_command() -> Command {
+    let flag = |name: &'static str, help: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue).help(help);
+    let about = "Makes a region follow this cluster again, after a restore or after a copy of the cluster has run";
+    api_command("reclaim", about).args([
+        flag("keep-own-accounts", "keep this cluster's carried accounts, even if the region has newer copies"),
+        flag("yes", "do not ask"),
+    ])
+}
+
+fn reclaim(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+    let name = required(matches, "region");
+    let keep_own_accounts = matches.get_flag("keep-own-accounts");
+    let request = |dry_run| ReclaimRegion { name: name.to_owned(), keep_own_accounts, dry_run };
+    let plan = client.call(&request(true))?;
+    if !plan.is_needed() {
+        return output.print(&plan, |_| format!("region '{name}' follows this cluster: there is nothing to reclaim\n"));
+    }
+    eprint!("{}", reclaim_effects(&plan));
+    if !matches.get_flag("yes") {
+        ensure!(std::io::stdin().is_terminal(), "nothing was changed: run the command in a terminal, or add --yes");
+        eprint!("type \"reclaim\" to go on: ");
+        let mut answer = String::new();
+        std::io::stdin().read_line(&mut answer)?;
+        ensure!(answer.trim() == "reclaim", "nothing was changed");
+    }
+    output.print(&client.call(&request(false))?, |_| format!("region '{name}' follows this cluster again\n"))
+}
+
+fn reclaim_effects(plan: &LinkReclaim) -> String {
+    let region = &plan.region;
+    let mut lines = vec![format!(
+        "Any other cluster with this cluster's id loses the link: region '{region}' takes no more versions, deletes or \
+         account changes from it. The changes that have waited here, deletes included, are sent."
+    )];
+    if !plan.taken_back.is_empty() {
+        lines
+            .push(format!("Region '{region}' has newer accounts. Its version replaces ours, also a change made here:"));
+        lines.extend(plan.taken_back.iter().map(|part| format!("  {part}")));
+    }
+    if !plan.overwritten.is_empty() {
+        lines.push(format!("Region '{region}' loses its version of these, and copies ours:"));
+        lines.extend(plan.overwritten.iter().map(|part| format!("  {part}")));
+    }
+    lines.join("\n") + "\n"
 }
 
 /// Returns a command with a special `--endpoint`: the URL at which one region reaches the other. In other commands,
@@ -120,6 +169,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             };
             output.print(&client.call(&set)?, |region| list(std::slice::from_ref(region)))
         }
+        "reclaim" => reclaim(client, output, matches),
         "remove" => {
             let name = text("region");
             let removed = client.call(&RemoveRegion { name: name.clone() })?;

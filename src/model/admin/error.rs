@@ -322,6 +322,7 @@ impl From<SiteError> for AdminError {
         match error {
             SiteError::Link(error) => Self::Link(error),
             SiteError::Refused(failure) => Self::Refused(failure.to_string()),
+            SiteError::Waits(doubt) => Self::Refused(doubt),
             other => Self::Replication(other),
         }
     }

@@ -57,6 +57,14 @@ pub async fn former_holder(model: &Model, id: &CanonicalId, number: AccountId) -
     Ok(holder)
 }
 
+/// Returns whether the deletion of an account with this id has ever begun.
+#[boxed]
+pub async fn was_deleted(model: &Model, id: &CanonicalId) -> Result<bool, MetadataError> {
+    let deadline = model.context().clock.now() + CATALOG_WAIT_MAX;
+    let [name, _] = document_names(id, AccountId::default());
+    Ok(model.metadata().region_document(&name, deadline).await?.is_some())
+}
+
 fn document_names(id: &CanonicalId, number: AccountId) -> [String; 2] {
     [format!("deleted-accounts/id/{}", id.digits), format!("deleted-accounts/number/{number}")]
 }

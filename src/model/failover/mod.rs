@@ -9,5 +9,5 @@ mod deleted;
 mod standing;
 
 pub use copied_bucket::{COPY_DOCUMENT, is_copy};
-pub use deleted::{FormerHolder, former_holder, note_deletion};
+pub use deleted::{FormerHolder, former_holder, note_deletion, was_deleted};
 pub use standing::{Standing, require_format_of_copy, standing};

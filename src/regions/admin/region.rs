@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_metadata::{Doubt, Partner};
 use cairn_model::Model;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
 use cairn_replication::link::{LinkError, empty_body};
 use cairn_replication::regions::{Contact, Links, Region};
+use cairn_replication::site::SiteError;
 use cairn_runtime::boxed;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -14,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::admin::failover::carry_accounts;
 use crate::limits::{INVITATION_LIFETIME_MAX, LINK_ENDPOINTS_MAX, LINK_PROBE_MAX, REGION_NAME_BYTES_MAX};
 use crate::link::{self, CheckedContact, HELLO, JoinError, OwnContact, Token};
+use crate::pairs::places::deadline;
 
 /// The addresses at which a cluster can be reached.
 #[derive(Serialize, Deserialize, Default)]
@@ -166,6 +169,8 @@ impl Perform for JoinRegion {
         for account in &self.accounts {
             by.account(Some(account)).await?;
         }
+        let partner = Partner::Region(self.name.clone());
+        by.model.metadata().permit_outside(&partner, deadline(&by.model)).await.map_err(SiteError::from)?;
         let joined = Box::pin(link::join(&by.model, &token, &self.name, own)).await?;
         if !self.accounts.is_empty() {
             let carried = carry_accounts(by, &joined.region, &self.accounts).await;
@@ -211,6 +216,10 @@ impl Perform for SetRegion {
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<RegionInfo, AdminError> {
+        // A contest is stored under the region's name.
+        if self.new_name.as_ref().is_some_and(|new| *new != self.name) && is_contested(&by.model, &self.name).await? {
+            return Err(AdminError::Refused(Doubt::Contested(Partner::Region(self.name)).to_string()));
+        }
         let (regions, session) = (&by.model.replication().regions, by.model.objects().session());
         let region = regions.change(session, |links| self.apply(links)).await?;
         Ok(probe(&by.model, &region).await)
@@ -257,8 +266,20 @@ impl Perform for RemoveRegion {
             links.regions.remove(index);
             Ok(Done {})
         };
-        by.model.replication().regions.change(by.model.objects().session(), remove).await
+        let removed = by.model.replication().regions.change(by.model.objects().session(), remove).await;
+        // This also runs if the region is gone already, so that a repeat ends the work of an interrupted command.
+        let is_linked = by.model.replication().regions.named(&self.name).await?.is_some();
+        if !is_linked && is_contested(&by.model, &self.name).await? {
+            let partner = Partner::Region(self.name.clone());
+            by.model.metadata().end_contest(&partner, deadline(&by.model)).await.map_err(AdminError::Catalog)?;
+        }
+        removed
     }
+}
+
+async fn is_contested(model: &Model, name: &str) -> Result<bool, AdminError> {
+    let doubts = model.metadata().doubts(deadline(model)).await.map_err(AdminError::Catalog)?;
+    Ok(doubts.contests.iter().any(|contest| Partner::of(contest) == Partner::Region(name.to_owned())))
 }
 
 impl From<JoinError> for AdminError {

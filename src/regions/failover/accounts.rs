@@ -3,6 +3,9 @@
 //! The other region has a copy, and pulls the changes. That region asks the home for a digest of each account. If the
 //! copy has another digest, the region asks for the account's *image*: all users, keys, policies and bucket
 //! configurations.
+//!
+//! Both answers carry the home's stamps. The copy follows them only if they include the newest stamp that it has seen.
+//! A home that is in doubt gives no digests and no images.
 
 use std::collections::BTreeMap;
 
@@ -17,6 +20,9 @@ use cairn_model::Model;
 use cairn_model::failover::{FormerHolder, former_holder};
 use cairn_model::kms::KeySettings;
 use cairn_replication::homes::{self, CarriedAccount, Homes};
+use cairn_replication::site::SiteError;
+use cairn_replication::stamps::{OwnStamps, Stamp};
+use cairn_types::planted::Bug;
 use cairn_types::record::record;
 use cairn_types::{CanonicalId, ClusterId, FormatNumber, ShardId};
 
@@ -33,6 +39,7 @@ record! {
         2 => pub detached: Vec<CanonicalId>,
         /// The format of the answering region. A release of format 1 leaves it out.
         3 => pub format: FormatNumber,
+        4 => pub stamps: OwnStamps,
     }
 }
 
@@ -102,6 +109,11 @@ impl PeerRegion {
 
     /// Creates the copy of an account whose home is the caller. Never changes an account that already exists here.
     pub(super) async fn receive_account(&self, new: NewAccount) -> Result<(), HomeError> {
+        self.create_account(new, self.cluster).await
+    }
+
+    /// Creates a carried account that the other region has sent.
+    pub(super) async fn create_account(&self, new: NewAccount, home: ClusterId) -> Result<(), HomeError> {
         let NewAccount { id, row, .. } = new;
         check_account(&row)?;
         let clash = || {
@@ -116,7 +128,7 @@ impl PeerRegion {
             return Err(clash());
         }
         if self.account_exists(&id).await? {
-            return if self.homes().await?.home_of(&id) == Some(self.cluster) { Ok(()) } else { Err(clash()) };
+            return if self.homes().await?.home_of(&id) == Some(home) { Ok(()) } else { Err(clash()) };
         }
         // Policies and keys may still name a deleted account. A new account with the same ids would gain those rights.
         let is_free = match former_holder(&self.model, &id, row.account).await? {
@@ -133,7 +145,7 @@ impl PeerRegion {
             return Err(HomeError::Refused(text));
         }
         // Record the home before creating the account. Otherwise the copy could be changed here in between.
-        self.note_home(&id, self.cluster).await?;
+        self.note_home(&id, home).await?;
         let check = VersionCheck::Absent;
         let put = PutAccount { id: id.clone(), check, row: row.clone(), ..PutAccount::default() };
         let session = self.model.objects().session();
@@ -151,7 +163,9 @@ impl PeerRegion {
         if homes.accounts.iter().all(|carried| carried.is_detached) {
             return Ok(());
         }
-        let AccountDigests { digests, detached, .. } = self.ask_for_digests().await?;
+        let Some(AccountDigests { digests, detached, .. }) = self.ask_for_trusted_digests().await? else {
+            return Ok(());
+        };
         for carried in homes.accounts.iter().filter(|carried| !carried.is_detached && detached.contains(&carried.id)) {
             self.note_detached(&carried.id).await?;
         }
@@ -187,14 +201,41 @@ impl PeerRegion {
             return Ok(());
         }
         // The original is read after the copy, so it is never older than the copy.
-        let original = self.call::<Image>(HomeCall::Image(id.clone())).await?.into_received();
+        let sites = &self.model.replication().sites;
+        let seen = sites.seen_stamps(self.cluster).await?.newest;
+        let mut original = self.call::<Image>(HomeCall::Image(id.clone())).await?.into_received();
+        let stamps = std::mem::take(&mut original.stamps);
         let mirror = self.mirror(id, original, copy).await?;
-        if self.homes().await?.home_of(id) == Some(self.cluster) { mirror.apply().await } else { Ok(()) }
+        if mirror.items().is_empty()
+            || self.homes().await?.home_of(id) != Some(self.cluster)
+            || !self.may_follow(&stamps, seen).await?
+        {
+            return Ok(());
+        }
+        sites.note_followed(self.cluster, stamps.newest()).await?;
+        mirror.apply().await
+    }
+
+    /// Returns `None` if an older state of the other region has answered.
+    async fn ask_for_trusted_digests(&self) -> Result<Option<AccountDigests>, HomeError> {
+        let seen = self.model.replication().sites.seen_stamps(self.cluster).await?.newest;
+        let answer = self.ask_for_digests().await?;
+        Ok(self.may_follow(&answer.stamps, seen).await?.then_some(answer))
+    }
+
+    /// Returns whether an answer with `stamps` is at least as new as `seen`, which was read before the call. Reports an
+    /// older answer.
+    async fn may_follow(&self, stamps: &OwnStamps, seen: Stamp) -> Result<bool, HomeError> {
+        if stamps.includes(seen) || Bug::OlderHomeFollowed.is_planted() {
+            return Ok(true);
+        }
+        self.model.replication().sites.note_older(self.cluster).await?;
+        Ok(false)
     }
 
     /// Computes the image that `copy` must get. A bucket's configuration is left out unless this region has a bucket
     /// with the same name and owner, and with versioning enabled.
-    async fn mirror<'a>(
+    pub(super) async fn mirror<'a>(
         &'a self,
         id: &'a CanonicalId,
         original: Image,
@@ -221,17 +262,25 @@ impl PeerRegion {
                 wanted.buckets.remove(&address.name);
             }
         }
-        Ok(Mirror { peer: self, id, copy, wanted })
+        Ok(Mirror { peer: self, id, copy, wanted, side: Side::Copy })
     }
 
     pub(super) async fn account_digests(&self) -> Result<AccountDigests, HomeError> {
+        let sites = &self.model.replication().sites;
+        let stamps = sites.own_stamps(self.cluster).await?;
+        let empty = AccountDigests { format: self.own_format().await?, stamps, ..AccountDigests::default() };
+        match sites.permit_answer(self.cluster).await {
+            Err(SiteError::Waits(_)) if Bug::OlderHomeFollowed.is_planted() => {}
+            Err(SiteError::Waits(_)) => return Ok(empty),
+            permit => drop(permit?),
+        }
         let homes = self.homes().await?;
         let accounts = homes.accounts_of(self.ends().here);
         let digests = run_all(accounts.iter().map(|id| self.original_digest(id)).collect()).await?;
         let digests = accounts.into_iter().zip(digests).collect();
         let detached = homes.accounts.into_iter().filter(|carried| carried.is_detached && !carried.is_detached_by_peer);
         let detached = detached.map(|carried| carried.id).collect();
-        Ok(AccountDigests { digests, detached, format: self.own_format().await?, ..AccountDigests::default() })
+        Ok(AccountDigests { digests, detached, ..empty })
     }
 
     async fn original_digest(&self, id: &CanonicalId) -> Result<Bytes, HomeError> {
@@ -242,7 +291,14 @@ impl PeerRegion {
         if self.homes().await?.home_of(id) != Some(self.ends().here) {
             return Err(HomeError::Refused("the region is not the home of this carried account".to_owned()));
         }
-        self.image_for_peer(id).await.map(Image::into_sent)
+        let sites = &self.model.replication().sites;
+        let image = self.image_for_peer(id).await?.into_sent();
+        let permit = match sites.permit_answer(self.cluster).await {
+            Err(SiteError::Waits(_)) if Bug::OlderHomeFollowed.is_planted() => return Ok(image),
+            Err(SiteError::Waits(doubt)) => return Err(HomeError::Refused(format!("in the account's home, {doubt}"))),
+            permit => permit?,
+        };
+        Ok(Image { stamps: sites.stamp_account(&permit, self.cluster).await?, ..image })
     }
 
     /// Reads the original of an account. Fails if the other region could not hold all of it.
@@ -291,7 +347,7 @@ impl PeerRegion {
         Ok(())
     }
 
-    pub(super) async fn own_format(&self) -> Result<FormatNumber, HomeError> {
+    pub(crate) async fn own_format(&self) -> Result<FormatNumber, HomeError> {
         Ok(self.model.metadata().format(ShardId::ROOT, self.deadline()).await?.format)
     }
 
@@ -324,6 +380,10 @@ impl PeerRegion {
             let text =
                 format!("the regions disagree about the home of account {id}: repeat `cairn admin region carry`");
             return Err(HomeError::Refused(text));
+        }
+        if self.ask_for_trusted_digests().await?.is_none() {
+            let text = format!("the home of account {id} has an older state: run `cairn admin region reclaim` there");
+            return Ok(Differences { pending: vec![text], covers_transit_keys: true, ..Differences::default() });
         }
         let copy = self.read_account(id, Side::Copy).await?;
         let original = self.call::<Image>(HomeCall::Image(id.clone())).await?.into_received();
@@ -362,7 +422,7 @@ impl PeerRegion {
 
     /// Records that an account is carried and that `home` is its home. If the list of carried accounts is full, first
     /// drops the deleted accounts from it.
-    async fn note_home(&self, id: &CanonicalId, home: ClusterId) -> Result<(), HomeError> {
+    pub(super) async fn note_home(&self, id: &CanonicalId, home: ClusterId) -> Result<(), HomeError> {
         let known = self.homes().await?.accounts;
         if known.len() >= CARRIED_ACCOUNTS_MAX {
             let exist = run_all(known.iter().map(|carried| self.account_exists(&carried.id)).collect()).await?;

@@ -39,6 +39,26 @@ record_choice! {
         8 => Pair(NewPair),
         /// Requests a `StrandedPage`: versions that reached the called region only after its takeover.
         9 => Stranded(StrandedPosition),
+        /// Asks for the `Copies` that the region has of the caller's accounts.
+        10 => Copies,
+        /// Asks for the `Image` of the region's copy of one of the caller's accounts.
+        11 => CopyImage(CanonicalId),
+    }
+}
+
+impl HomeCall {
+    /// Returns whether the call changes the called region, and so needs a permit.
+    fn is_change(&self) -> bool {
+        match self {
+            Self::ExchangeMoves(ours) => ours.term > 0,
+            Self::Settle | Self::Carry(_) | Self::Pull | Self::Pair(_) => true,
+            Self::Digests
+            | Self::Image(_)
+            | Self::Differences(_)
+            | Self::Stranded(_)
+            | Self::Copies
+            | Self::CopyImage(_) => false,
+        }
     }
 }
 
@@ -81,6 +101,9 @@ record! {
 
 impl PeerRegion {
     pub(super) async fn call<A: Record>(&self, call: HomeCall) -> Result<A, HomeError> {
+        if call.is_change() {
+            self.require_permit().await?;
+        }
         let link = &self.model.replication().link;
         let (_, mut body) = link.call(self.cluster, SERVICE, call.encode(), empty_body()).await?;
         let mut answer = Vec::new();

@@ -96,6 +96,11 @@ impl PeerRegion {
         self.apply_in_order(bucket, changes).await
     }
 
+    /// Gives `bucket` a configuration, without marking it as a copy.
+    pub(super) async fn set_configuration(&self, bucket: &LocalBucket, wanted: &BucketImage) -> Result<(), HomeError> {
+        self.apply_in_order(bucket, changes_towards(bucket, wanted)).await
+    }
+
     /// Copies the configuration of a source bucket to its new destination, if the destination is in the account's home
     /// region. All later copying goes from the home to the other region. So without this step, the new bucket's empty
     /// configuration would replace the source's.

@@ -23,6 +23,7 @@ use cairn_model::identity::documents::{
 };
 use cairn_model::kms::KeySettings;
 use cairn_model::limits::BUCKETS_PER_QUERY;
+use cairn_replication::stamps::OwnStamps;
 use cairn_s3::address::Namespace;
 use cairn_s3::operation::BucketConfiguration;
 use cairn_types::record::{Record, record};
@@ -49,6 +50,8 @@ record! {
         /// Only between regions: the transit keys, taken out of `kms_keys`. A release of format 1 ignores this field.
         /// If it found them in `kms_keys`, it would create built-in keys of the same names.
         130 => pub transit_keys: BTreeMap<String, KeySettings>,
+        /// Only between regions: the stamps of the home. The newest was made after the image was read.
+        131 => pub stamps: OwnStamps,
     }
 }
 

@@ -26,7 +26,7 @@ use cairn_model::limits::{
 use cairn_s3::auth::SecretKey;
 use cairn_types::CanonicalId;
 
-use super::image::{Image, StoredAccount};
+use super::image::{Image, Side, StoredAccount};
 use super::{HomeError, PeerRegion, run_each};
 
 /// A part of an account that differs. The variants are in the order in which the copy is changed: revocations come
@@ -187,6 +187,8 @@ pub(super) struct Mirror<'a> {
     pub(super) id: &'a CanonicalId,
     pub(super) copy: StoredAccount,
     pub(super) wanted: Image,
+    /// `Original` if `copy` is the account in its home, which takes the account back.
+    pub(super) side: Side,
 }
 
 impl Mirror<'_> {
@@ -327,9 +329,11 @@ impl Mirror<'_> {
         let namespace = self.copy.image.account.as_ref().ok_or_else(invalid)?.namespace.clone();
         let address = BucketAddress { cluster: self.peer.ends().here, namespace, name: name.to_owned() };
         match self.peer.model.replication().bucket(&address).await? {
-            Some(bucket) if bucket.row.owner == *self.id => {
-                self.peer.copy_configuration(&bucket, self.wanted.buckets.get(name)).await
-            }
+            Some(bucket) if bucket.row.owner == *self.id => match (self.side, self.wanted.buckets.get(name)) {
+                (Side::Copy, wanted) => self.peer.copy_configuration(&bucket, wanted).await,
+                (Side::Original, Some(wanted)) => self.peer.set_configuration(&bucket, wanted).await,
+                (Side::Original, None) => Ok(()),
+            },
             _ => Ok(()),
         }
     }

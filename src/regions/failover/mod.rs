@@ -8,6 +8,7 @@
 //!
 //! - `accounts` carries accounts. The region that is not the home reads an `image` of each account, and `mirror`
 //!   changes its own rows to match. `configuration` does the same for the accounts' replicated buckets.
+//! - `take_back` copies in the other direction, after a restore of the home.
 //! - `buckets` pairs a bucket with its replica, and keeps the pair's documents in line with the last move (*settles*
 //!   them).
 //! - `writes` learns whether another region has become the writer.
@@ -16,9 +17,10 @@
 //!
 //! # Invariants
 //! Carried accounts are copied only from their home to the other region; changes from two regions are never merged. A
-//! linked region can change only the accounts that are carried over its link, and none of those accounts is an
-//! administrator. The secret of an access key is sent only inside the link's TLS, and each region encrypts it with its
-//! own cluster key.
+//! copy never follows an older state of its home than one that it has seen ([`cairn_replication::stamps`]). A linked
+//! region can change only the accounts that are carried over its link, and none of those accounts is an administrator.
+//! The secret of an access key is sent only inside the link's TLS, and each region encrypts it with its own cluster
+//! key.
 //!
 //! # Cancel safety
 //! Every step can be interrupted and repeated. [`FollowHomes::follow_homes`] finishes a move that was stored.
@@ -35,6 +37,7 @@ mod image;
 mod mirror;
 mod service;
 mod stranded;
+mod take_back;
 mod writes;
 
 use async_trait::async_trait;
@@ -52,6 +55,7 @@ pub(crate) use accounts::{identity_differences, repair_identities};
 pub(crate) use buckets::{PairedBucket, Writers, pair_bucket, unpair_bucket};
 pub(crate) use calls::{SERVICE, StrandedPosition};
 pub(crate) use service::HomeService;
+pub(crate) use take_back::Winner;
 pub(crate) use writes::Watches;
 
 use cairn_model::Model;
@@ -71,12 +75,21 @@ pub(crate) enum HomeError {
     #[error("the catalog failed: {0}")]
     Catalog(#[from] MetadataError),
     #[error(transparent)]
-    Site(#[from] SiteError),
+    Site(SiteError),
     #[error("the key service failed: {0}")]
     Keys(#[from] KeyError),
     /// Names a document or a message that cannot be decoded.
     #[error("{0} cannot be read")]
     Unreadable(String),
+}
+
+impl From<SiteError> for HomeError {
+    fn from(error: SiteError) -> Self {
+        match error {
+            SiteError::Link(error) => Self::Link(error),
+            other => Self::Site(other),
+        }
+    }
 }
 
 /// A linked region, as this gateway deals with it.
@@ -121,6 +134,12 @@ impl PeerRegion {
         homes::change(self.model.objects().session(), self.cluster, self.deadline(), edit).await
     }
 
+    /// Fails if this cluster may not change the other region.
+    pub(crate) async fn require_permit(&self) -> Result<(), HomeError> {
+        self.model.replication().sites.permit_change(self.cluster).await?;
+        Ok(())
+    }
+
     /// Sends our last move to the other region. If that region knows a newer move, stores the newer one.
     pub(crate) async fn exchange_moves(&self) -> Result<Homes, HomeError> {
         let heard = self.ask_for_move(self.homes().await?.last_move).await?;
@@ -128,8 +147,18 @@ impl PeerRegion {
     }
 
     async fn ask_for_move(&self, ours: Move) -> Result<Move, HomeError> {
-        let asked =
-            self.model.context().clock.within(MOVE_ASK_WAIT_MAX, self.call(HomeCall::ExchangeMoves(ours))).await;
+        // Our move is sent only if it is news, because sending needs a permit. A cluster in doubt must still listen.
+        let exchange = async {
+            let heard: Move = self.call(HomeCall::ExchangeMoves(Move::default())).await?;
+            if heard.term >= ours.term {
+                return Ok(heard);
+            }
+            match self.call(HomeCall::ExchangeMoves(ours)).await {
+                Err(HomeError::Site(SiteError::Waits(_))) => Ok(heard),
+                told => told,
+            }
+        };
+        let asked = self.model.context().clock.within(MOVE_ASK_WAIT_MAX, exchange).await;
         let heard = asked.map_err(|_| LinkError::TimedOut)??;
         self.check_move(&heard)?;
         Ok(heard)

@@ -39,6 +39,8 @@ impl PeerRegion {
             HomeCall::Image(account) => self.original_image(&account).await?.encode(),
             HomeCall::Pull => self.pull_accounts().await.map(|()| Bytes::new())?,
             HomeCall::Differences(account) => self.differences_of_copy(&account).await?.encode(),
+            HomeCall::Copies => self.copies().await?.encode(),
+            HomeCall::CopyImage(account) => self.image_of_copy(&account).await?.encode(),
             HomeCall::Pair(pair) => self.receive_pair(pair).await?.encode(),
             HomeCall::Stranded(after) => self.scan_for_stranded(after).await?.encode(),
         })
@@ -77,6 +79,7 @@ mod tests {
             let address = PairAddress { there, ..PairAddress::default() };
             for (call, refusal) in [
                 (HomeCall::Image(id.clone()), "not the home"),
+                (HomeCall::CopyImage(id.clone()), "not the home"),
                 (HomeCall::Differences(id.clone()), "disagree about the home"),
                 (carry(row.clone()), "an account of its own"),
                 (carry(AccountRow { administrator: true, ..row.clone() }), "never carried"),

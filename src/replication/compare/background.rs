@@ -23,7 +23,7 @@ use cairn_types::{BucketId, Digest128, DigestBuilder, ShardId, UnixMillis};
 
 use super::repair::Resend;
 use super::verdict::Loss;
-use super::{Comparison, ComparisonOptions, Counts, Progress, Tally, deadline};
+use super::{Comparison, ComparisonOptions, Counts, Progress, Tally, deadline, doubt_about};
 use crate::limits::{
     COMPARISON_PERIOD, FETCH_BACK_PAUSE, MEND_YIELD_LAG, MEND_YIELD_PAUSE, MEND_YIELD_PAUSES_MAX, OVERFLOW_PAUSE,
     RULE_STORE_WAIT,
@@ -81,6 +81,10 @@ pub(super) fn has_lost_versions(reader: &ReaderRow, own_mark: u64) -> bool {
 /// opens a new gap at the end. Returns only the findings of this call, even if an earlier call has done a part of the
 /// work.
 ///
+/// # Errors
+/// [`SiteError::Waits`] while the cluster is in doubt. Lost versions are fetched back nevertheless, but the gap stays
+/// open, and the comparison begins again when the doubt has ended.
+///
 /// # Cancel safety
 /// Cancel-safe. At most one step is repeated.
 #[boxed]
@@ -101,6 +105,10 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
         true => Loss::Recovery,
         false => gaps().next().map_or(Loss::None, |_| Loss::Gap),
     };
+    let doubt = doubt_about(replication, &route.destination).await?;
+    if let Some(doubt) = doubt.clone().filter(|_| !is_recovering || route.remote().is_some()) {
+        return Err(SiteError::Waits(doubt));
+    }
     let comparison = Comparison {
         shipper: shipper.clone(),
         counterpart: replication.counterpart(source, &route.destination),
@@ -110,16 +118,27 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
         loss,
         retries_failures: false,
         may_fetch_bodies: false,
+        doubt,
     };
+    mend_from_last_position(&comparison, &readers, marks).await
+}
 
-    let mut resume = Resume::of(shipper, &readers, marks, comparison.destination_id().await?);
+async fn mend_from_last_position(
+    comparison: &Comparison,
+    readers: &[(ShardId, ListedReader)],
+    marks: RecoveryMarks,
+) -> Result<Tally, SiteError> {
+    let Shipper { replication, source, route, .. } = &comparison.shipper;
+    let returns_changes = comparison.loss != Loss::None && route.remote().is_none() && comparison.doubt.is_none();
+    let mut resume = Resume::of(comparison, readers, marks, comparison.destination_id().await?);
+    let was_done = resume.stage == Stage::Done;
     let mut progress = Progress { cursor: resume.cursor.raw.to_vec(), ..Progress::default() };
     progress.tally.skipped_replicas = match (resume.stage, resume.cursor == VersionCursor::start()) {
         (Stage::OwnVersions, true) => replication.has_second_copy_format().await?.then_some(0),
         _ => resume.skipped_replicas,
     };
     while resume.stage != Stage::Done {
-        comparison.note(&readers, ComparisonNote::Reached(resume.encode())).await?;
+        comparison.note(readers, ComparisonNote::Reached(resume.encode())).await?;
         comparison.yield_to_new_writes().await?;
         resume.cursor = match resume.stage {
             Stage::OwnVersions => comparison.compare_some(&mut progress).await.map(|()| progress.cursor())?,
@@ -134,25 +153,39 @@ pub async fn mend_route(shipper: &Shipper) -> Result<Tally, SiteError> {
         if resume.cursor.is_end() {
             resume.cursor = VersionCursor::start();
             resume.stage = match resume.stage {
-                Stage::OwnVersions if loss != Loss::None && route.remote().is_none() => Stage::ChangedReplicas,
+                Stage::OwnVersions if returns_changes => Stage::ChangedReplicas,
                 Stage::ChangedReplicas => Stage::RemovedReplicas,
                 Stage::OwnVersions | Stage::RemovedReplicas | Stage::Done => Stage::Done,
             };
         }
     }
+    if let Some(doubt) = &comparison.doubt {
+        if !was_done {
+            comparison.note(readers, ComparisonNote::Reached(resume.encode())).await?;
+        }
+        return Err(SiteError::Waits(doubt.clone()));
+    }
     let counts = Counts { skipped_replicas: resume.skipped_replicas, ..Counts::default() };
-    comparison.note_findings(&readers, resume.findings, counts).await?;
+    comparison.note_findings(readers, resume.findings, counts).await?;
     let mended = Mended { config_version: source.view.config_version, marks, equal: !resume.has_differences };
-    comparison.note(&readers, ComparisonNote::Mended(mended)).await?;
+    comparison.note(readers, ComparisonNote::Mended(mended)).await?;
     Ok(progress.tally)
 }
 
 impl Resume {
     /// Returns the position at which an earlier comparison stopped, if that comparison had the same `basis`. Otherwise
     /// returns the start.
-    fn of(shipper: &Shipper, readers: &[(ShardId, ListedReader)], marks: RecoveryMarks, destination: BucketId) -> Self {
+    fn of(
+        comparison: &Comparison,
+        readers: &[(ShardId, ListedReader)],
+        marks: RecoveryMarks,
+        destination: BucketId,
+    ) -> Self {
         let mut basis = DigestBuilder::new(0);
-        basis.update(&shipper.route.selection.encode());
+        basis.update(&comparison.shipper.route.selection.encode());
+        if comparison.doubt.is_some() {
+            basis.update(b"in doubt");
+        }
         basis.update(&marks.encode());
         basis.update(&destination.0.to_be_bytes());
         readers.iter().for_each(|(_, reader)| basis.update(&reader.row.gap_id().to_be_bytes()));
@@ -190,7 +223,7 @@ impl Comparison {
         let clock = &self.replication().context.clock;
         for _ in 0..MEND_YIELD_PAUSES_MAX {
             let lag = clock.wall().0.saturating_sub(self.delivered_until().await?.0);
-            if u128::from(lag) < MEND_YIELD_LAG.as_millis() {
+            if self.doubt.is_some() || u128::from(lag) < MEND_YIELD_LAG.as_millis() {
                 break;
             }
             clock.sleep(MEND_YIELD_PAUSE).await;

@@ -8,11 +8,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use cairn_catalog::format::SHARED_REMOVALS_FORMAT;
 use cairn_catalog::query::{Exported, ListedRemoval, VersionCursor};
 use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName};
 use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
+use cairn_metadata::DeletionPermit;
 use cairn_runtime::boxed;
 use cairn_types::{ShardId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -88,8 +90,9 @@ pub async fn run_janitor(replication: &Replication) -> Result<(), SiteError> {
     let mut result = abort_unneeded_uploads(replication).await;
     for id in buckets {
         if let Some(bucket) = replication.bucket_by_id(id).await? {
-            let aborted = abort_old_uploads(replication, &bucket, replication.context.clock.wall()).await;
-            result = forget_removals(replication, &bucket).await.and(aborted).and(result);
+            let permit = client.permit_deletion(deadline(replication)).await?;
+            let aborted = abort_old_uploads(replication, &permit, &bucket, ARRIVING_UPLOAD_AGE_MAX).await;
+            result = forget_removals(replication, &permit, &bucket).await.and(aborted).and(result);
         }
     }
     result
@@ -97,14 +100,15 @@ pub async fn run_janitor(replication: &Replication) -> Result<(), SiteError> {
 
 pub(super) async fn abort_old_uploads(
     replication: &Replication,
+    permit: &DeletionPermit,
     bucket: &LocalBucket,
-    now: UnixMillis,
+    age: Duration,
 ) -> Result<(), SiteError> {
     let (objects, mut from) = (&replication.objects, VersionCursor::start());
     while !from.is_end() {
         let page = objects.list_arriving_uploads(&bucket.view, &from).await?;
         for upload in page.entries {
-            if u128::from(now.0.saturating_sub(upload.row.begun.0)) >= ARRIVING_UPLOAD_AGE_MAX.as_millis() {
+            if permit.now().since(upload.row.begun) >= age {
                 let aborted = objects.abort_arriving_upload(&bucket.view, &upload.name, upload.row.upload).await;
                 aborted.map_err(|error| SiteError::unavailable(&error))?;
             }
@@ -114,7 +118,11 @@ pub(super) async fn abort_old_uploads(
     Ok(())
 }
 
-async fn forget_removals(replication: &Replication, bucket: &Arc<LocalBucket>) -> Result<(), SiteError> {
+async fn forget_removals(
+    replication: &Replication,
+    permit: &DeletionPermit,
+    bucket: &Arc<LocalBucket>,
+) -> Result<(), SiteError> {
     // Disabled rules count too, because they can be enabled again.
     let rules = Rules::of_documents(&bucket.documents).map_err(|error| SiteError::Unavailable(error.to_string()))?;
     let destinations: BTreeSet<_> = rules.rules.into_iter().map(|rule| rule.destination).collect();
@@ -122,8 +130,7 @@ async fn forget_removals(replication: &Replication, bucket: &Arc<LocalBucket>) -
     while !from.is_end() {
         let page = replication.objects.list_removals(&bucket.view, &from).await?;
         let Needs { held: needed, unlinked } = find_needs(replication, bucket, &destinations, &page.entries).await?;
-        let now = replication.context.clock.wall();
-        let waits = |entry: &ListedRemoval| unlinked.contains(&entry.name) && awaits_link(&entry.row, now);
+        let waits = |entry: &ListedRemoval| unlinked.contains(&entry.name) && awaits_link(&entry.row, permit.now());
         let unneeded = page.entries.iter().filter(|entry| !needed.contains(&entry.name) && !waits(entry));
         let commands: Vec<_> = unneeded.map(|entry| forget(replication, bucket, &entry.name)).collect();
         stream::iter(commands).buffered(REMOVALS_FORGOTTEN_AT_ONCE).try_collect::<()>().await?;

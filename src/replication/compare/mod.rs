@@ -121,6 +121,8 @@ pub struct Comparison {
     retries_failures: bool,
     /// Whether a repair may replace a body that the source cannot read by the destination's copy.
     may_fetch_bodies: bool,
+    /// The doubt for which the changes at the destination wait. The repair then only fetches lost versions back.
+    doubt: Option<String>,
 }
 
 impl Comparison {
@@ -155,6 +157,7 @@ impl Comparison {
                 is_recovering = readers.iter().any(|(_, reader)| background::has_lost_versions(&reader.row, mark));
             }
         }
+        let doubt = if options.repair { doubt_about(replication, destination).await? } else { None };
         let counterpart = replication.counterpart(&source, destination);
         let shipper = Shipper { replication: replication.clone(), source, route, epoch, throttle };
         Ok(Some(Self {
@@ -166,6 +169,7 @@ impl Comparison {
             loss: Loss::None,
             retries_failures: true,
             may_fetch_bodies: true,
+            doubt,
         }))
     }
 
@@ -314,7 +318,9 @@ impl Comparison {
         let skipped = count_skipped_replicas(replication, source, route, progress.cursor()..next.clone(), None).await?;
         if self.options.repair {
             self.repair(&mut findings).await?;
-            self.send_missing_notices(&findings).await?;
+            if self.doubt.is_none() {
+                self.send_missing_notices(&findings).await?;
+            }
         }
         self.find_changed_latest(&mut findings, &hidden, &progress.cursor()).await?;
         if self.options.deep {
@@ -379,6 +385,14 @@ impl Comparison {
 /// number for the whole bucket.
 fn known_different_bodies(readers: &[(ShardId, ListedReader)]) -> u64 {
     readers.iter().map(|(_, reader)| reader.row.different_bodies).max().unwrap_or(0)
+}
+
+/// Returns the doubt for which changes at `destination` wait, if there is one.
+async fn doubt_about(replication: &Replication, destination: &BucketAddress) -> Result<Option<String>, SiteError> {
+    match replication.sites.require_no_doubt(destination).await {
+        Err(SiteError::Waits(doubt)) => Ok(Some(doubt)),
+        checked => checked.map(|()| None),
+    }
 }
 
 /// Returns the deadline of a call to the catalog that begins now.

@@ -67,6 +67,9 @@ impl Comparison {
                 Judgement::KeptLocal(_) | Judgement::ExpiredAtSource { .. } => {}
             }
         }
+        if self.doubt.is_some() {
+            to_ship.drain(..).for_each(|finding| finding.reason.clone_from(&self.doubt));
+        }
         let shipments: Vec<_> = to_ship.iter().map(|finding| Resend::of(finding)).collect();
         let mut outcomes = self.deliver(&shipments).await?;
         let fetches: Vec<_> = to_fetch.iter().map(|lost| self.shipper.fetch_back(&lost.candidate.name)).collect();

@@ -122,14 +122,16 @@ impl Outbound {
     }
 
     async fn update(&self, name: ObjectName<'_>, update: Update) -> Result<(), SiteError> {
-        let put = |resource, xml: String| name.call(Method::PUT).query(resource, "").body_with_md5(xml.into());
+        let permit = self.permit()?;
+        let put =
+            |resource, xml: String| name.change(permit, Method::PUT).query(resource, "").body_with_md5(xml.into());
         let reason = if matches!(update, Update::Tags(_)) {
             reason::DST_TAGGING_NOT_PERMITTED
         } else {
             reason::DST_OBJECT_LOCKED
         };
         let call = match update {
-            Update::Tags(tags) if tags.is_empty() => name.call(Method::DELETE).query("tagging", ""),
+            Update::Tags(tags) if tags.is_empty() => name.change(permit, Method::DELETE).query("tagging", ""),
             Update::Tags(tags) => put("tagging", TagSet::from_stored(tags).to_xml()),
             Update::LongerRetention(retention) => put("retention", retention_xml(retention)),
             Update::StricterRetention(retention) => {
@@ -163,7 +165,7 @@ impl Outbound {
         }
         let ends = |retention: Option<Retention>| retention.map(|retention| retention.until.seconds());
         let was_bypassed = ends(row.lock.as_ref().and_then(|lock| lock.retention)) == ends(head.retention);
-        let mut call = name.call(Method::DELETE);
+        let mut call = name.change(self.permit()?, Method::DELETE);
         if head.retention.is_some_and(|retention| retention.until > self.now())
             && (was_bypassed || state.is_in_hand(order, stamps.retention))
         {

@@ -156,7 +156,10 @@ impl Original<'_> {
         loop {
             let complete =
                 |call| piece.attach(self.describe(call, tags), Payload::Stream { length: piece.length, open: &open });
-            let answer = self.outbound.replace(self.replacement(Method::PUT, piece.length), &complete).await;
+            let answer = self
+                .outbound
+                .replace(self.outbound.permit()?, self.replacement(Method::PUT, piece.length), &complete)
+                .await;
             match answer {
                 Err(error) if error.is_not_implemented() && tags == Tags::Sent && !self.row.meta.tags.is_empty() => {
                     tags = Tags::LeftOut

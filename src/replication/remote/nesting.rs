@@ -4,7 +4,6 @@
 use cairn_remotes::{CallError, ListQuery, ObjectName, Refusal, Versions, printable};
 use cairn_runtime::boxed;
 use cairn_types::ObjectKey;
-use http::Method;
 
 use super::Outbound;
 use super::plan::KeyState;
@@ -119,7 +118,7 @@ impl Outbound {
     /// Returns `None` if the remote does not tell: an access key that is limited to `a/` gets 403 for `a`.
     #[boxed]
     async fn is_object(&self, name: &str) -> Result<Option<bool>, CallError> {
-        match self.remote(0).await.open(&ObjectName::latest(name).call(Method::HEAD)).await {
+        match self.remote(0).await.open(&ObjectName::latest(name).head()).await {
             Err(CallError::Refused(Refusal { status: 403, is_delete_marker: false, .. })) => Ok(None),
             Err(CallError::Refused(Refusal { status: 404, is_delete_marker: false, .. })) => Ok(Some(false)),
             // SeaweedFS also answers for a folder.

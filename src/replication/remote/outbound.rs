@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cairn_catalog::rows::{ReaderId, VersioningMode};
+use cairn_metadata::{NoPermit, OutsidePermit, Partner};
 use cairn_remotes::{Call, CallError, ListingStyle, ObjectName, RemoteBucket, Retry, is_plain_key};
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Instant, boxed};
@@ -84,6 +85,8 @@ pub(crate) struct Outbound {
     /// The names that are known to be no objects. At most the folders of the keys of one batch or step.
     pub(super) folders: Mutex<BTreeSet<String>>,
     state: Arc<RemoteState>,
+    /// A comparison reads the remote also without a permit.
+    permit: Result<OutsidePermit, NoPermit>,
 }
 
 /// A request that replaces or deletes the current object of a key.
@@ -112,6 +115,7 @@ impl Outbound {
             nesting: Nesting::Free,
             folders: Mutex::default(),
             state,
+            permit: replication.metadata().permit_outside(&Partner::Remote, replication.deadline()).await,
         };
         let is_other = Fact::IsOtherBucket(source.view.id, route.reader, remote.row.endpoint.clone());
         if !outbound.knows(&is_other) {
@@ -137,6 +141,10 @@ impl Outbound {
     pub(super) async fn remote(&self, bytes: u64) -> &RemoteBucket {
         self.shipper.throttle.admit(bytes).await;
         &self.bucket
+    }
+
+    pub(super) fn permit(&self) -> Result<&OutsidePermit, SiteError> {
+        self.permit.as_ref().map_err(|missing| missing.clone().into())
     }
 
     pub(super) fn capacity(&self) -> &Capacity {
@@ -192,10 +200,11 @@ impl Outbound {
     /// headers and the body. An unanswered request is not repeated, because it may have created a version.
     pub(super) async fn replace<'a>(
         &self,
+        permit: &OutsidePermit,
         Replacement { method, key, expected, bytes }: Replacement<'a>,
         complete: &(dyn Fn(Call<'a>) -> Call<'a> + Sync),
     ) -> Result<Response<String>, CallError> {
-        let call = || complete(Call::new(method.clone(), key));
+        let call = || complete(Call::change(permit, method.clone(), key));
         let (once, lacks_conditions) =
             (self.bucket.clone().with_retry(Retry::Never), Fact::LacksConditions(method.to_string()));
         let conditional = match expected {

@@ -222,7 +222,7 @@ impl Outbound {
     async fn delete(&self, state: &KeyState) -> Result<Entry, SiteError> {
         let request =
             Replacement { method: Method::DELETE, key: &state.remote_key, expected: state.entries.last(), bytes: 0 };
-        let answer = unless_missing(self.replace(request, &|call| call).await);
+        let answer = unless_missing(self.replace(self.permit()?, request, &|call| call).await);
         let answer = answer.map_err(|error| failed(reason::DST_DELETE_NOT_PERMITTED, &error))?;
         let head = ObjectHead { etag: String::new(), ..answer.as_ref().map(head_of).unwrap_or_default() };
         Ok(Entry { is_marker: true, stored: self.now(), head, ..Entry::default() })
@@ -231,7 +231,8 @@ impl Outbound {
     /// A lock or a policy may keep such a copy. That costs only space.
     async fn remove_superseded(&self, state: &KeyState) -> Result<(), SiteError> {
         for id in state.superseded() {
-            let call = ObjectName { key: &state.remote_key, version_id: Some(&id) }.call(Method::DELETE);
+            let call =
+                ObjectName { key: &state.remote_key, version_id: Some(&id) }.change(self.permit()?, Method::DELETE);
             match unless_missing(self.remote(0).await.send(&call).await) {
                 Err(error) if error.fault() != Fault::Refused => return Err(SiteError::unavailable(&error)),
                 _ => {}

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cairn_catalog::command::OpenGap;
 use cairn_catalog::rows::{BucketAddress, GapCause, MigrationId, VersioningMode};
+use cairn_metadata::{OutsidePermit, Partner};
 use cairn_remotes::xml::Element;
 use cairn_remotes::{BucketIdentity, Call, CallError, Fault, ListQuery, RemoteBucket, Retry};
 use cairn_runtime::boxed;
@@ -112,10 +113,11 @@ pub async fn prepare(
     destination: &BucketAddress,
 ) -> Result<Prepared, SiteError> {
     let (bucket, settings) = (client_of(replication, destination).await?, &source.row.settings);
+    let permit = replication.metadata().permit_outside(&Partner::Remote, replication.deadline()).await?;
     let created = !exists(replication, destination).await?;
     if created {
-        let creation = match create(&bucket, settings.object_lock).await {
-            Err(error) if settings.object_lock && error.is_not_implemented() => create(&bucket, false).await,
+        let creation = match create(&bucket, &permit, settings.object_lock).await {
+            Err(error) if settings.object_lock && error.is_not_implemented() => create(&bucket, &permit, false).await,
             result => result,
         };
         creation.map_err(|error| failed(reason::DST_BUCKET_NOT_FOUND, &error))?;
@@ -126,7 +128,7 @@ pub async fn prepare(
     if needs_versions && !has_versioning(&bucket).await? {
         let mut xml = XmlWriter::new("VersioningConfiguration");
         xml.text("Status", "Enabled");
-        let call = Call::new(Method::PUT, "").query("versioning", "").body_with_md5(xml.finish().into());
+        let call = Call::change(&permit, Method::PUT, "").query("versioning", "").body_with_md5(xml.finish().into());
         bucket.send(&call).await.map_err(|error| failed(reason::DST_BUCKET_UNVERSIONED, &error))?;
     }
     if created {
@@ -140,8 +142,8 @@ pub async fn prepare(
     Ok(Prepared { created, replaces_objects, drops_locks: settings.object_lock && !has_locks(&bucket).await? })
 }
 
-async fn create(bucket: &RemoteBucket, has_lock: bool) -> Result<(), CallError> {
-    let mut call = Call::new(Method::PUT, "");
+async fn create(bucket: &RemoteBucket, permit: &OutsidePermit, has_lock: bool) -> Result<(), CallError> {
+    let mut call = Call::change(permit, Method::PUT, "");
     if has_lock {
         call = call.header("x-amz-bucket-object-lock-enabled", "true");
     }

@@ -7,6 +7,7 @@ use std::ops::Range;
 use cairn_catalog::command::VersionCheck;
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::{BucketAddress, ReaderId, VersionName};
+use cairn_metadata::{NoPermit, OutsidePermit, Partner};
 use cairn_remotes::{Call, CallError, Fault, Multipart, Payload, RemoteBucket, RemoteError};
 use cairn_runtime::boxed;
 use cairn_types::record::{Record, record};
@@ -57,8 +58,8 @@ struct Remembered {
 
 impl Remembered {
     #[boxed]
-    async fn abort(&self, replication: &Replication) -> Result<(), SiteError> {
-        abort(replication, &self.upload).await?;
+    async fn abort(&self, replication: &Replication, permit: &OutsidePermit) -> Result<(), SiteError> {
+        abort(replication, permit, &self.upload).await?;
         self.forget(replication).await
     }
 
@@ -70,11 +71,11 @@ impl Remembered {
     }
 }
 
-async fn abort(replication: &Replication, upload: &OpenUpload) -> Result<(), SiteError> {
+async fn abort(replication: &Replication, permit: &OutsidePermit, upload: &OpenUpload) -> Result<(), SiteError> {
     let (remote, bucket) = (remote_of(&upload.destination).unwrap_or_default(), upload.destination.name.as_str());
     let problem = match replication.remotes.bucket(remote, bucket).await {
         Err(error @ RemoteError::Unknown(_)) => error.to_string(),
-        client => match upload.at(&client?).abort().await {
+        client => match upload.at(&client?).abort(permit).await {
             Err(error) if is_gone(&error) || error.has_code("NoSuchBucket") => return Ok(()),
             Err(error) if error.fault() == Fault::Refused => error.to_string(),
             answer => return answer.map_err(|error| SiteError::unavailable(&error)),
@@ -97,12 +98,17 @@ pub(crate) async fn has_open_uploads(replication: &Replication) -> Result<bool, 
 }
 
 /// Aborts the uploads whose bucket, rule or version is gone, and very old ones. Goes on after an error, and returns it.
+/// Does nothing while the cluster is in doubt.
 #[boxed]
 pub async fn abort_unneeded_uploads(replication: &Replication) -> Result<(), SiteError> {
     let mut result = Ok(());
     for document in replication.metadata().region_documents(DOCUMENT_PREFIX, replication.deadline()).await? {
         let Ok(upload) = OpenUpload::decode(document.row.document) else { continue };
-        if replication.context.clock.wall().since(document.row.modified) < ARRIVING_UPLOAD_AGE_MAX
+        let permit = match replication.metadata().permit_outside(&Partner::Remote, replication.deadline()).await {
+            Err(NoPermit::Doubt(_)) => break,
+            permit => permit?,
+        };
+        if permit.now().since(document.row.modified) < ARRIVING_UPLOAD_AGE_MAX
             && let Some(bucket) = replication.bucket_by_id(upload.bucket).await?
             && bucket.route_to(&upload.destination).is_some()
             && let [Exported::Version(_)] =
@@ -110,8 +116,10 @@ pub async fn abort_unneeded_uploads(replication: &Replication) -> Result<(), Sit
         {
             continue;
         }
-        result =
-            Remembered { upload, check: VersionCheck::Is(document.row.version) }.abort(replication).await.and(result);
+        result = Remembered { upload, check: VersionCheck::Is(document.row.version) }
+            .abort(replication, &permit)
+            .await
+            .and(result);
     }
     result
 }
@@ -135,7 +143,7 @@ impl Outbound {
         is_settled: &(dyn Fn(VersionOrder) -> bool + Sync),
     ) -> Result<(), SiteError> {
         match self.upload_of(key).await?.filter(|left| is_settled(left.upload.version.order)) {
-            Some(left) => left.abort(&self.shipper.replication).await,
+            Some(left) => left.abort(&self.shipper.replication, self.permit()?).await,
             None => Ok(()),
         }
     }
@@ -158,11 +166,14 @@ impl Original<'_> {
         let etags: Vec<String> = stream::iter(sends).buffered(PARTS_IN_FLIGHT).try_collect().await?;
         let open = upload.at(&self.outbound.bucket);
         let complete = |post| open.completion(post, &etags);
-        let answer = self.outbound.replace(self.replacement(Method::POST, 0), &complete).await;
+        let permit = self.outbound.permit()?;
+        let answer = self.outbound.replace(permit, self.replacement(Method::POST, 0), &complete).await;
         match &answer {
             Ok(_) => remembered.forget(replication).await?,
             // After a conflict, S3 demands a new upload.
-            Err(error) if error.fault() == Fault::Changed || is_gone(error) => remembered.abort(replication).await?,
+            Err(error) if error.fault() == Fault::Changed || is_gone(error) => {
+                remembered.abort(replication, permit).await?
+            }
             Err(_) => {}
         }
         answer.map_err(put_failed)
@@ -180,14 +191,13 @@ impl Original<'_> {
                 Err(error) => return Err(SiteError::unavailable(&error)),
             }
         }
-        known.abort(&self.outbound.shipper.replication).await.map(|()| None)
+        known.abort(&self.outbound.shipper.replication, self.outbound.permit()?).await.map(|()| None)
     }
 
     async fn list_parts(&self, upload: &OpenUpload) -> Result<BTreeMap<u64, String>, CallError> {
         let (mut parts, mut after) = (BTreeMap::new(), 0);
         loop {
-            let call =
-                upload.at(&self.outbound.bucket).call(Method::GET).query("part-number-marker", after.to_string());
+            let call = upload.at(&self.outbound.bucket).list_parts().query("part-number-marker", after.to_string());
             let page = self.outbound.remote(0).await.element(&call, "ListPartsResult").await?;
             for part in &page.children {
                 let number = part.value("PartNumber").and_then(|number| number.parse::<u64>().ok());
@@ -204,7 +214,8 @@ impl Original<'_> {
     #[boxed]
     async fn begin(&self, basis: Digest128) -> Result<Remembered, SiteError> {
         let shipper = &self.outbound.shipper;
-        let call = |tags| self.describe(Call::new(Method::POST, &self.state.remote_key), tags);
+        let permit = self.outbound.permit()?;
+        let call = |tags| self.describe(Call::change(permit, Method::POST, &self.state.remote_key), tags);
         let begun = match self.outbound.remote(0).await.begin(call(Tags::Sent)).await {
             Err(error) if error.is_not_implemented() => self.outbound.remote(0).await.begin(call(Tags::LeftOut)).await,
             begun => begun,
@@ -226,7 +237,7 @@ impl Original<'_> {
         {
             Ok(version) => Ok(Remembered { upload, check: VersionCheck::Is(version) }),
             Err(error) => {
-                abort(replication, &upload).await?;
+                abort(replication, permit, &upload).await?;
                 Err(error.into())
             }
         }
@@ -250,7 +261,10 @@ impl Original<'_> {
     async fn send_part(&self, upload: &OpenUpload, number: u64, range: &Range<u64>) -> Result<String, SiteError> {
         let piece = self.read(range.clone()).await?;
         let (open, upload) = (|| piece.stream(), upload.at(self.outbound.remote(piece.length).await));
-        let call = piece.attach(upload.part(number), Payload::Stream { length: piece.length, open: &open });
+        let call = piece.attach(
+            upload.part(self.outbound.permit()?, number),
+            Payload::Stream { length: piece.length, open: &open },
+        );
         upload.put_part(&call).await.map_err(put_failed)
     }
 }

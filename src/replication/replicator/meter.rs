@@ -79,7 +79,7 @@ impl Meter {
 
     /// Notes the error for the status. The caller tries again.
     pub(super) fn failed(&self, route: RouteName, error: &SiteError) {
-        if matches!(error, SiteError::SourceChanged | SiteError::Replaced) {
+        if matches!(error, SiteError::SourceChanged | SiteError::Replaced | SiteError::Waits(_)) {
             return;
         }
         let problem =

@@ -16,6 +16,7 @@ use cairn_types::{AccountId, BucketId, CanonicalId, Digest128, ObjectKey, UnixMi
 use super::SiteRefusal;
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::rules::Translation;
+use crate::stamps::{StampAnswer, StampCall};
 
 record_choice! {
     /// The head of a call.
@@ -27,6 +28,8 @@ record_choice! {
         2 => Announce(RegionBacklog),
         3 => Describe(BucketAddress),
         4 => Bucket(Box<BucketCall>),
+        /// Compares or raises the caller's stamp. Release 0.2.0 answers `Malformed`.
+        5 => Stamp(StampCall),
     }
 }
 
@@ -71,6 +74,8 @@ record! {
         3 => pub request: Request,
         /// The owner that the called bucket had when the caller's rule was set.
         4 => pub expected_owner: Option<CanonicalId>,
+        /// For a change in another region: the counter of the caller's stamp.
+        5 => pub counter: u64,
     }
 }
 
@@ -258,6 +263,7 @@ record_choice! {
         17 => Parts(Parts),
         /// The real answer follows in the body, after any number of zero bytes.
         18 => Slow,
+        19 => Stamp(StampAnswer),
     }
 }
 
@@ -348,6 +354,24 @@ record! {
 record! {
     pub struct Parts {
         1 => pub parts: Entries<PartState>,
+    }
+}
+
+impl Request {
+    /// Returns whether the request changes the called bucket.
+    pub(super) fn is_change(&self) -> bool {
+        match self {
+            Self::Deliver(_) | Self::BeginUpload(_) | Self::DeliverPart(_) => true,
+            Self::Digests(_)
+            | Self::List(_)
+            | Self::Export(_)
+            | Self::Holds(_)
+            | Self::BodyDigest(_)
+            | Self::Offer(_)
+            | Self::Parts(_)
+            | Self::Fetch(_)
+            | Self::Returning(_) => false,
+        }
     }
 }
 

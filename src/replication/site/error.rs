@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::fmt;
 
-use cairn_metadata::MetadataError;
+use cairn_metadata::{MetadataError, NoPermit};
 use cairn_objects::ObjectError;
 use cairn_types::record::record;
 use cairn_types::{ErrorKind, HasKind};
@@ -89,6 +89,9 @@ pub enum SiteError {
     /// One of the two sides is busy, full or without a leader. The same call may succeed later.
     #[error("{0}")]
     Unavailable(String),
+    /// This cluster is in doubt, so the change must wait. The text names the doubt and the command that ends it.
+    #[error("{0}")]
+    Waits(String),
     /// The caller's own bucket has a newer configuration, or was deleted. The caller must load the bucket again.
     #[error("the bucket's configuration has changed")]
     SourceChanged,
@@ -124,6 +127,15 @@ impl From<MetadataError> for SiteError {
     }
 }
 
+impl From<NoPermit> for SiteError {
+    fn from(error: NoPermit) -> Self {
+        match error {
+            NoPermit::Doubt(doubt) => Self::Waits(doubt.to_string()),
+            NoPermit::Unknown(error) => error.into(),
+        }
+    }
+}
+
 impl From<ObjectError> for SiteError {
     fn from(error: ObjectError) -> Self {
         if matches!(error, ObjectError::Bucket(_)) { Self::SourceChanged } else { Self::unavailable(&error) }
@@ -135,7 +147,7 @@ impl HasKind for SiteError {
         match self {
             Self::Link(_) | Self::Unavailable(_) | Self::SourceChanged => ErrorKind::Unavailable,
             Self::Refused(_) => ErrorKind::Denied,
-            Self::Replaced => ErrorKind::Conflict,
+            Self::Replaced | Self::Waits(_) => ErrorKind::Conflict,
             Self::Protocol(_) => ErrorKind::Invalid,
         }
     }

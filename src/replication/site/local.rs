@@ -19,8 +19,8 @@ use super::{LocalBucket, SiteError, SiteHost};
 use crate::limits::{BATCH_MEMORY_BYTES, SITE_CATALOG_WAIT_MAX};
 
 pub(crate) struct LocalSite {
-    pub(super) context: Context,
-    pub(super) objects: Objects,
+    pub(crate) context: Context,
+    pub(crate) objects: Objects,
     pub(super) cluster: ClusterId,
     pub(super) host: Arc<dyn SiteHost>,
     /// Memory for the bodies of batches that arrive.
@@ -81,7 +81,7 @@ impl LocalSite {
     }
 
     /// Returns the deadline of a call to the catalog that begins now.
-    pub(super) fn deadline(&self) -> Instant {
+    pub(crate) fn deadline(&self) -> Instant {
         self.context.clock.now() + SITE_CATALOG_WAIT_MAX
     }
 }

@@ -7,7 +7,7 @@
 //! # Invariants
 //! A source can write to a bucket only if the bucket admits that source (`admission.rs`). A caller can read only the
 //! replicas that came from its own bucket (invariant X3 in docs/internals/invariants.md). No call causes a panic or
-//! unbounded use of memory (X2).
+//! unbounded use of memory (X2). A call that changes another bucket leaves only with a permit (`gate.rs`).
 //!
 //! # Cancel safety
 //! Every call can be dropped and repeated.
@@ -24,6 +24,7 @@ mod counterpart;
 mod defaults;
 pub(crate) mod delivery;
 mod error;
+mod gate;
 mod host;
 mod local;
 mod receive;
@@ -47,12 +48,14 @@ use calls::{SiteAnswer, SiteCall};
 pub use counterpart::Counterpart;
 pub(crate) use error::printable;
 pub use error::{SiteError, SiteRefusal, reason};
+pub use gate::{LinkPermit, LinkStanding};
 pub use host::{BodyKey, BucketDefaults, DataKey, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteHost};
 pub(crate) use local::{LocalSite, Origin};
 pub use stored::{BodyCheck, check_body};
 pub(crate) use stored::{StoredVersions, read_failed};
 
 use crate::link::{Link, LinkBody, LinkService, empty_body, whole_body};
+use crate::regions::Regions;
 
 /// Name of the link's service that answers the calls of this module.
 pub const SERVICE: &str = "site";
@@ -62,6 +65,8 @@ pub const SERVICE: &str = "site";
 pub struct Sites {
     local: Arc<LocalSite>,
     link: Arc<dyn Link>,
+    regions: Regions,
+    gates: Arc<gate::Gates>,
 }
 
 /// A cluster as the receiver of calls.
@@ -78,8 +83,8 @@ enum Way {
 }
 
 impl Sites {
-    pub(crate) fn new(local: LocalSite, link: Arc<dyn Link>) -> Self {
-        Self { local: Arc::new(local), link }
+    pub(crate) fn new(local: LocalSite, link: Arc<dyn Link>, regions: Regions) -> Self {
+        Self { local: Arc::new(local), link, regions, gates: Arc::default() }
     }
 
     /// Returns the site of this cluster or of a linked region.
@@ -135,8 +140,30 @@ impl Site {
         }
     }
 
+    /// Gets the permit that `call` needs. Reads need none, and neither do the lost versions that come back.
+    async fn admit(&self, call: &mut SiteCall) -> Result<(), SiteError> {
+        match (call, self.way) {
+            (SiteCall::Bucket(call), way) if call.request.is_change() => match way {
+                Way::Remote(region) => call.counter = self.sites.permit_change(region).await?.counter,
+                Way::Local(Origin::Cluster(_)) => self.sites.require_no_doubt(&call.bucket).await?,
+                Way::Local(Origin::Restore) => {}
+            },
+            (SiteCall::Announce(_) | SiteCall::Stamp(_), Way::Remote(region)) => {
+                self.sites.permit_report(region).await?;
+            }
+            (SiteCall::Announce(_) | SiteCall::Stamp(_), Way::Local(_))
+            | (SiteCall::Bucket(_) | SiteCall::RecoveryMark | SiteCall::Describe(_), _) => {}
+        }
+        Ok(())
+    }
+
     /// Makes a call. Answers that report a failure become errors.
-    pub(crate) async fn call(&self, call: SiteCall, mut body: LinkBody) -> Result<(SiteAnswer, LinkBody), SiteError> {
+    pub(crate) async fn call(
+        &self,
+        mut call: SiteCall,
+        mut body: LinkBody,
+    ) -> Result<(SiteAnswer, LinkBody), SiteError> {
+        Box::pin(self.admit(&mut call)).await?;
         let (answer, body) = match self.way {
             Way::Local(origin) => self.sites.local.answer(origin, call, &mut body).await,
             Way::Remote(region) => {

@@ -26,9 +26,10 @@ impl LocalSite {
                 SiteError::Replaced => SiteAnswer::Replaced,
                 SiteError::Protocol(text) => SiteAnswer::Malformed(text),
                 // Here `SourceChanged` means that the called bucket has changed. The next call reads that bucket again.
-                error @ (SiteError::Link(_) | SiteError::Unavailable(_) | SiteError::SourceChanged) => {
-                    SiteAnswer::Unavailable(format!("at the destination: {error}"))
-                }
+                error @ (SiteError::Link(_)
+                | SiteError::Unavailable(_)
+                | SiteError::SourceChanged
+                | SiteError::Waits(_)) => SiteAnswer::Unavailable(format!("at the destination: {error}")),
             };
             (answer, empty_body())
         })
@@ -49,6 +50,10 @@ impl LocalSite {
                 self.recovery_mark().await?
             }
             SiteCall::Describe(address) => self.describe(origin, &address).await?,
+            SiteCall::Stamp(call) => match origin {
+                Origin::Cluster(from) => SiteAnswer::Stamp(self.answer_stamp(from, &call).await?),
+                Origin::Restore => return Err(SiteError::protocol("only a region has stamps")),
+            },
             SiteCall::Bucket(call) => return self.visit(origin, *call, body).await,
         };
         Ok((answer, empty_body()))
@@ -68,8 +73,11 @@ impl LocalSite {
             let message = format!("the bucket '{}' was deleted, and another account has its name", call.bucket.name);
             return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
         }
+        let is_write = call.request.is_change();
+        if let (Origin::Cluster(from), Request::Deliver(_)) = (origin, &call.request) {
+            self.require_floor(from, call.counter).await?;
+        }
         // A handover compares the two buckets of a disabled account, so that account may still read its own bucket.
-        let is_write = matches!(call.request, Request::Deliver(_) | Request::BeginUpload(_) | Request::DeliverPart(_));
         if matches!(origin, Origin::Cluster(_))
             && (is_write || call.caller.owner != bucket.row.owner)
             && self.host.is_paused(&bucket.row.owner).await?

@@ -60,12 +60,27 @@ pub(super) enum Task {
     UnreadableBlobs,
 }
 
+impl Task {
+    /// Returns whether the task changes the called region, and so needs a permit.
+    fn is_change(&self) -> bool {
+        match self {
+            Self::Prepare(_) | Self::AddRule(_) => true,
+            // Only a deep repair replaces bodies there. Any other repair sends versions here.
+            Self::Compare { options, .. } => options.repair && options.deep,
+            Self::CarriedOwner | Self::HasRule | Self::UnreadableBlobs => false,
+        }
+    }
+}
+
 /// Asks the cluster that holds the bucket `pair.there` to perform `task` on that bucket.
 pub(super) async fn ask<T: DeserializeOwned>(model: &Model, pair: Pair<'_>, task: Task) -> Result<T, AdminError> {
     let replication = model.replication();
     let answer = if pair.there.cluster == replication.cluster {
         perform(model, Pair { here: pair.there, there: pair.here }, task).await?
     } else {
+        if task.is_change() {
+            replication.sites.permit_change(pair.there.cluster).await?;
+        }
         let request = Request { bucket: bucket_text(pair.there), caller: bucket_text(pair.here), task };
         let call = replication.link.call(pair.there.cluster, SERVICE, to_json(&request), empty_body());
         let (_, body) = call.await.map_err(AdminError::Link)?;

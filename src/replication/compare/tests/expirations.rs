@@ -32,9 +32,17 @@ async fn decide(bucket: &Bucket, name: &VersionName) -> Decision {
     Decision { exempt_readers, ..Decision::on(local.view.key_scope(&name.key), &row, position, UnixMillis(0)) }
 }
 
+async fn permit(bucket: &Bucket) -> cairn_metadata::DeletionPermit {
+    bucket.objects().permit_actions().await.unwrap()
+}
+
 async fn expire(bucket: &Bucket, name: &VersionName) -> ActionOutcome {
     let (local, decision) = (bucket.local().await, decide(bucket, name).await);
-    bucket.objects().expire(&local.view, &local.row.owner, vec![decision]).await.unwrap()[0]
+    bucket
+        .objects()
+        .expire(&permit(bucket).await, &(&local.view).into(), &local.row.owner, vec![decision])
+        .await
+        .unwrap()[0]
 }
 
 /// Hides a current version and then removes it. Returns the marker.
@@ -77,7 +85,9 @@ fn expirations_and_transitions_of_either_side_stay_local_and_count_as_equal() {
             pass_changes(&east).await;
             let marker = expire_twice(acting, &gone).await;
             let change = ClassChange { decision: decide(acting, &moved).await, class: StorageClass::Glacier };
-            acting.objects().change_classes(&acting.local().await.view, vec![change]).await.unwrap();
+            let objects = acting.objects();
+            let permit = objects.permit_actions().await.unwrap();
+            objects.change_classes(&permit, &(&acting.local().await.view).into(), vec![change]).await.unwrap();
             for (from, to) in [(acting, other), (other, acting)] {
                 from.shipper(to).await.ship(&[created(&gone), created(&marker), created(&moved)]).await.unwrap();
             }
@@ -168,7 +178,10 @@ fn nothing_expires_under_rules_that_only_the_root_shard_knows_to_be_deleted() {
         let delete =
             SetBucketDocument { bucket: local.view.id, sub_resource: "lifecycle".into(), ..Default::default() };
         bucket.objects().session().submit(Route::ROOT, delete, world.east.deadline()).await.unwrap();
-        let refused = bucket.objects().expire(&local.view, &local.row.owner, vec![decision]).await;
+        let refused = bucket
+            .objects()
+            .expire(&permit(&bucket).await, &(&local.view).into(), &local.row.owner, vec![decision])
+            .await;
         assert!(matches!(refused, Err(ObjectError::Bucket(BucketRefusal::Stale(_)))), "{refused:?}");
         assert_eq!(bucket.latest(&name.key).await, name);
     });
@@ -184,6 +197,9 @@ fn more_actions_than_fit_in_a_command_get_their_outcomes_in_the_callers_order() 
         }
         let (local, mut expected) = (bucket.local().await, vec![ActionOutcome::Marked; 140]);
         (decisions[3].due, expected[3]) = (UnixMillis(u64::MAX), ActionOutcome::NotDue);
-        assert_eq!(bucket.objects().expire(&local.view, &local.row.owner, decisions).await, Ok(expected));
+        assert_eq!(
+            bucket.objects().expire(&permit(&bucket).await, &(&local.view).into(), &local.row.owner, decisions).await,
+            Ok(expected)
+        );
     });
 }

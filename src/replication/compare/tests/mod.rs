@@ -403,8 +403,11 @@ fn the_janitor_aborts_only_old_arriving_uploads() {
         };
         run_janitor(&west.cluster.replication).await.unwrap();
         assert_eq!(uploads().await, 1);
-        let next_week = UnixMillis(world.context.clock.wall().0 + 7 * 24 * 3_600_000);
-        super::janitor::abort_old_uploads(&west.cluster.replication, &bucket, next_week).await.unwrap();
+        let permit =
+            west.cluster.replication.metadata().permit_deletion(super::deadline(&west.cluster.replication)).await;
+        super::janitor::abort_old_uploads(&west.cluster.replication, &permit.unwrap(), &bucket, Duration::ZERO)
+            .await
+            .unwrap();
         assert_eq!(uploads().await, 0);
     });
 }

@@ -33,6 +33,7 @@ pub(super) async fn scan(member: &Arc<Member>, name: ShareReader) -> Result<Next
         Continue(work) => work,
         Break(next) => return Ok(next),
     };
+    member.replication.sites.require_no_doubt(&shipper.route.destination).await?;
     let work = Arc::new(Work { shipper: Shipper { throttle: shipper.throttle.background(), ..shipper }, peer });
     let (bucket, reader) = (name.route.bucket, name.route.reader);
     let lanes = member.assignment.lanes(bucket);
@@ -135,7 +136,7 @@ impl Transfer {
                 member.meter.shipped(name.route, &work.peer, outcomes);
                 after_answer(changes, outcomes, member.clock().wall())
             }
-            Err(SiteError::SourceChanged | SiteError::Replaced) => return,
+            Err(SiteError::SourceChanged | SiteError::Replaced | SiteError::Waits(_)) => return,
             Err(error) => {
                 member.meter.failed(name.route, error);
                 after_break(changes, member.clock().wall())

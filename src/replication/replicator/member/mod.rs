@@ -33,8 +33,8 @@ use super::peers::{PeerCluster, THIS_CLUSTER};
 use crate::Replication;
 use crate::homes::FollowHomes;
 use crate::limits::{
-    DISABLED_LOOK_PAUSE, ENABLED_CHECK_PAUSE, HOMES_PAUSE, JOB_LOADS_MAX, JOB_RETRY_PAUSE, MEND_RETRY_PAUSE,
-    NEWS_MEMORY_MAX, NEWS_PAUSE, REPLICATOR_WAIT_MAX, UNUSED_READER_WAIT,
+    DISABLED_LOOK_PAUSE, DOUBT_LOOK_PAUSE, ENABLED_CHECK_PAUSE, HOMES_PAUSE, JOB_LOADS_MAX, JOB_RETRY_PAUSE,
+    MEND_RETRY_PAUSE, NEWS_MEMORY_MAX, NEWS_PAUSE, REPLICATOR_WAIT_MAX, UNUSED_READER_WAIT,
 };
 use crate::rules::Rules;
 use crate::ship::Shipper;
@@ -227,6 +227,9 @@ impl Member {
     }
 
     fn after_failure(&self, job: Job, error: &SiteError) -> Next {
+        if matches!(error, SiteError::Waits(_)) {
+            return Next::After(DOUBT_LOOK_PAUSE);
+        }
         tracing::debug!(?job, %error, "a job of the replicator has failed; trying again");
         match job {
             Job::Mend(route) => {

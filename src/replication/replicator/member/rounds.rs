@@ -19,6 +19,7 @@ use crate::regions::Region;
 use crate::replicator::jobs::Next;
 use crate::replicator::meter::Backlogs;
 use crate::reports::{RegionMark, RegionProblem, Report, report_name};
+use crate::site::SiteError;
 
 /// Runs the periodic work of a member. Never returns.
 pub(super) async fn run_rounds(member: Arc<Member>, shown: Arc<Backlogs>) {
@@ -102,14 +103,16 @@ impl Rounds {
     }
 }
 
-/// Calls a region once. The coordinator announces the backlog, and every member learns the region's recovery mark.
+/// Checks the stamps of a link, and learns the region's recovery mark. The coordinator also announces the backlog,
+/// unless the cluster is in doubt.
 pub(super) async fn announce(member: &Arc<Member>, cluster: ClusterId) -> Next {
     let (peer, site) = (member.peer(cluster), member.replication.sites.of(cluster));
     let backlog = peer.state.lock().backlog.clone();
     let call = async {
-        match backlog {
-            Some(backlog) => backlog.send(&member.replication, cluster).await,
-            None => site.recovery_mark().await,
+        match (member.replication.sites.watch(cluster).await, backlog) {
+            (Err(error @ SiteError::Link(_)), _) => Err(error),
+            (Ok(()), Some(backlog)) => backlog.send(&member.replication, cluster).await,
+            (Ok(()) | Err(_), _) => site.recovery_mark().await,
         }
     };
     let answer =

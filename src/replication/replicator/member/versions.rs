@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 
 use super::follow::{self, Courier, Ending};
 use super::{Job, Member, ShareReader, Work};
-use crate::limits::{ADVANCE_PAUSE, DISABLED_LOOK_PAUSE, JOB_RETRY_PAUSE};
+use crate::limits::{ADVANCE_PAUSE, DISABLED_LOOK_PAUSE, DOUBT_LOOK_PAUSE, JOB_RETRY_PAUSE};
 use crate::replicator::jobs::Next;
 use crate::replicator::schedule::{BatchId, Schedule, Shipment};
 use crate::ship::ShipOutcome;
@@ -26,6 +26,7 @@ pub(super) async fn take_turn(member: &Arc<Member>, name: ShareReader, woken: &N
         Continue(work) => Arc::new(work),
         Break(next) => return Ok(next),
     };
+    member.replication.sites.require_no_doubt(&work.shipper.route.destination).await?;
     let _place = work.peer.feeds.acquire().await;
     let Some(reader) = member.reader(ReaderKind::Replication, name).await? else { return Ok(Next::Done) };
     // The reader does not know the destination bucket's id yet. The job `Mend` looks it up and stores it.
@@ -110,6 +111,7 @@ impl Courier for VersionCourier<'_> {
             Err(SiteError::SourceChanged) => return Some(self.abandon(ADVANCE_PAUSE)),
             // Another replicator has taken over. This one learns its new lanes within a second.
             Err(SiteError::Replaced) => return Some(self.abandon(JOB_RETRY_PAUSE)),
+            Err(SiteError::Waits(_)) => return Some(self.abandon(DOUBT_LOOK_PAUSE)),
             Err(error) => {
                 meter.failed(self.name.route, &error);
                 self.schedule.failed(id, clock.now());

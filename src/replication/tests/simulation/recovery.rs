@@ -4,7 +4,9 @@
 
 use std::time::Duration;
 
+use cairn_catalog::command::FinishRestore;
 use cairn_catalog::rows::Stamps;
+use cairn_metadata::Route;
 use cairn_runtime::Context;
 use cairn_runtime::sim::{Random, log, seeds};
 
@@ -47,6 +49,12 @@ async fn lose_and_recover(stage: &mut Stage, mut random: Random) {
     stage.regions[0].replace_replicator(0).await;
     stage.run_clients(random.fork(), clock.now() + PHASE).await;
     stage.wan.change(|conditions| conditions.mishaps = 0);
+    // Until now east has only fetched versions back. Its own changes wait for the administrator.
+    let east = &stage.east.cluster.replication;
+    east.metadata().submit(Route::ROOT, FinishRestore, east.deadline()).await.unwrap();
+    for region in stage.regions.iter().skip(1) {
+        east.sites.reclaim(region.gateway.replication.cluster).await.unwrap();
+    }
     clock.sleep(LATE_MAX).await;
     // A version that is fetched back from the archive must still travel to west, so wait for each route twice.
     for (source, destination) in stage.routes().repeat(2) {
