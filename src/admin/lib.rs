@@ -19,6 +19,7 @@
 
 pub mod account;
 pub mod class;
+pub mod clock;
 pub mod disk;
 pub mod domain;
 pub mod explain;

@@ -203,6 +203,8 @@ pub const REGION_DOCUMENT_BYTES_MAX: usize = MIB as usize;
 
 /// Most tiers of a cluster. There are fewer storage classes than this, and all tiers are in one row.
 pub const TIERS_MAX: usize = 16;
+/// Stamps in the list of tiers, including those of removed tiers. Each takes about 50 bytes.
+pub const TIER_STAMPS_MAX: usize = 4 * TIERS_MAX;
 /// Largest description of a tier. It leaves room for several certificates.
 pub const TIER_ROW_BYTES_MAX: usize = 16 * 1024;
 
@@ -316,3 +318,7 @@ const _: () = assert!(3 * IDENTITY_CHANGES_MAX + REPLIES_PER_SESSION_MAX + 64 <=
 
 /// Highest quota of buckets for an account. Each CreateBucket of such an account counts the account's buckets.
 pub const BUCKET_QUOTA_MAX: u64 = 100_000;
+
+/// A clock that is further ahead than this has jumped. Time servers make far smaller corrections, and lifecycle rules
+/// count in days.
+pub const CLOCK_JUMP_MS: u64 = 3_600_000;

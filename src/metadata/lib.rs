@@ -42,7 +42,7 @@ mod session;
 mod state;
 
 pub use buckets::{NewBucket, create_bucket, delete_bucket, record_configuration, set_bucket_document};
-pub use client::{AnswerAt, BackupHeader, BackupPiece, BackupSource, MetadataClient, Route};
+pub use client::{AnswerAt, BackupHeader, BackupPiece, BackupSource, ClockDoubt, MetadataClient, Route};
 pub use cluster::{
     CreateClusterError, Founder, MemberError, NewCluster, add_member, create_cluster, draw_region_number,
     remove_member, remove_member_keeping, renumber_region, shards_of,

@@ -400,3 +400,25 @@ pub const QUOTA_HINTS_MAX: usize = 16_384;
 /// Time for which a read that found no doubt allows changes outside the cluster. It spares the root shard a read for
 /// each batch of events. A restore stops the metadata for longer, so no such read outlives one.
 pub const DOUBTS_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// A start trusts a clock that is at most this far after the stored time. Servers are often off for some days.
+pub(crate) const DOWNTIME_TRUSTED_MAX: Duration = Duration::from_hours(7 * 24);
+
+/// For how long a member runs with a doubted clock before it can trust that clock. An operator needs a day to react.
+pub(crate) const CLOCK_DOUBT_WAIT: Duration = Duration::from_hours(24);
+
+/// A doubt about a jump of this size or more ends by itself only if the kernel calls the clock synchronised.
+pub(crate) const CLOCK_JUMP_LARGE: Duration = Duration::from_hours(30 * 24);
+
+/// The expected time follows small steps of the clock by one part in this many, which is an hour a day. So steps that
+/// follow each other quickly add up to a jump, and the corrections of a year do not.
+pub(crate) const CLOCK_FOLLOWS_ONE_IN: u64 = 24;
+
+/// Pause between two looks of a member at its clock. A look needs no disk and no network.
+pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
+/// A leader stores its time this often. This must be well below a jump, because new members take the time from the row.
+pub(crate) const CLOCK_NOTE_INTERVAL: Duration = Duration::from_mins(20);
+
+/// A leader also stores its time after a step of this size.
+pub(crate) const CLOCK_NOTE_STEP: Duration = Duration::from_mins(1);

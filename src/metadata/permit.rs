@@ -13,9 +13,10 @@ use std::fmt::{self, Display};
 use cairn_catalog::command::SetContest;
 use cairn_catalog::limits::EVIDENCE_BYTES_MAX;
 use cairn_catalog::query::GetCluster;
-use cairn_catalog::rows::{Contest, PartnerKind};
+use cairn_catalog::rows::{ClockRow, Contest, PartnerKind};
 use cairn_runtime::{Instant, boxed};
-use cairn_types::{ErrorKind, HasKind, UnixMillis};
+use cairn_types::planted::Bug;
+use cairn_types::{ErrorKind, HasKind, ShardId, UnixMillis};
 use parking_lot::Mutex;
 
 use crate::limits::DOUBTS_AGE_MAX;
@@ -72,6 +73,8 @@ pub struct Doubts {
     pub has_unfinished_restore: bool,
     pub is_rehearsal: bool,
     pub contests: Vec<Contest>,
+    /// The clock of the root shard's leader; `None` before format 3. A jump withholds no permit: it holds back `now`.
+    pub clock: Option<ClockRow>,
 }
 
 /// The last doubts that a client has read, and when that read began.
@@ -81,9 +84,10 @@ pub(crate) struct RecentDoubts(Mutex<Option<(Instant, Doubts)>>);
 impl MetadataClient {
     #[boxed]
     pub async fn permit_deletion(&self, deadline: Instant) -> Result<DeletionPermit, NoPermit> {
-        match self.doubts(deadline).await?.about_deletion() {
+        let doubts = self.doubts(deadline).await?;
+        match doubts.about_deletion() {
             Some(doubt) => Err(NoPermit::Doubt(doubt)),
-            None => Ok(DeletionPermit { now: self.trusted_time() }),
+            None => Ok(DeletionPermit { now: self.trusted_time(&doubts) }),
         }
     }
 
@@ -91,27 +95,52 @@ impl MetadataClient {
     #[boxed]
     pub async fn permit_outside(&self, partner: &Partner, deadline: Instant) -> Result<OutsidePermit, NoPermit> {
         let now = self.context().clock.now();
-        let allows =
-            |(read, doubts): &(Instant, Doubts)| now < *read + DOUBTS_AGE_MAX && doubts.about(partner).is_none();
-        let is_allowed = self.recent_doubts().0.lock().as_ref().is_some_and(allows);
-        if !is_allowed && let Some(doubt) = self.doubts(deadline).await?.about(partner) {
-            return Err(NoPermit::Doubt(doubt));
+        if let Some((read, doubts)) = &*self.recent_doubts().0.lock()
+            && now < *read + DOUBTS_AGE_MAX
+            && doubts.about(partner).is_none()
+        {
+            return Ok(OutsidePermit { now: self.trusted_time(doubts) });
         }
-        Ok(OutsidePermit { now: self.trusted_time() })
+        let doubts = self.doubts(deadline).await?;
+        match doubts.about(partner) {
+            Some(doubt) => Err(NoPermit::Doubt(doubt)),
+            None => Ok(OutsidePermit { now: self.trusted_time(&doubts) }),
+        }
+    }
+
+    /// Allows the one change that a contest calls for: the mark at `partner` from which the other cluster learns of it.
+    #[boxed]
+    pub async fn permit_contest_mark(&self, partner: &Partner, deadline: Instant) -> Result<OutsidePermit, NoPermit> {
+        let doubts = Doubts { contests: Vec::new(), ..self.doubts(deadline).await? };
+        match doubts.about(partner) {
+            Some(doubt) => Err(NoPermit::Doubt(doubt)),
+            None => Ok(OutsidePermit { now: self.trusted_time(&doubts) }),
+        }
     }
 
     #[boxed]
     pub async fn doubts(&self, deadline: Instant) -> Result<Doubts, MetadataError> {
         let began = self.context().clock.now();
-        let found = self.query(Route::ROOT, GetCluster, deadline).await?;
+        let (found, clock) = self.query_with_clock(ShardId::ROOT, GetCluster, deadline).await?;
         let row = found.cluster.unwrap_or_default();
         let has_unfinished_restore = row.unfinished_restore().is_some();
-        let doubts = Doubts { has_unfinished_restore, is_rehearsal: is_rehearsal(), contests: row.contests };
+        let doubts = Doubts { has_unfinished_restore, is_rehearsal: found.is_rehearsal, contests: row.contests, clock };
         let mut recent = self.recent_doubts().0.lock();
         if recent.as_ref().is_none_or(|(read, _)| *read <= began) {
             *recent = Some((began, doubts.clone()));
         }
         Ok(doubts)
+    }
+
+    /// Returns whether the cluster is a rehearsal. That is settled before the metadata starts, so the last doubts that
+    /// this client has read are recent enough.
+    #[boxed]
+    pub async fn is_rehearsal(&self, deadline: Instant) -> Result<bool, MetadataError> {
+        let known = self.recent_doubts().0.lock().as_ref().map(|(_, doubts)| doubts.is_rehearsal);
+        match known {
+            Some(is_rehearsal) => Ok(is_rehearsal),
+            None => Ok(self.doubts(deadline).await?.is_rehearsal),
+        }
     }
 
     /// Records that another cluster with this id has used `partner`. A repeated call changes nothing. Needs format 3.
@@ -142,13 +171,20 @@ impl MetadataClient {
         self.doubts(deadline).await.map(drop)
     }
 
-    fn trusted_time(&self) -> UnixMillis {
-        self.context().clock.wall()
+    /// Returns the time that a permit would have, for a client's request that depends on a date.
+    #[boxed]
+    pub async fn trusted_now(&self, deadline: Instant) -> Result<UnixMillis, MetadataError> {
+        Ok(self.trusted_time(&self.doubts(deadline).await?))
     }
-}
 
-fn is_rehearsal() -> bool {
-    false
+    /// Judges this machine's clock by the root shard's, so a jump on either machine makes nothing due.
+    fn trusted_time(&self, doubts: &Doubts) -> UnixMillis {
+        let wall = self.context().clock.wall();
+        match &doubts.clock {
+            Some(clock) if !Bug::ClockJumpTrusted.is_planted() => clock.trusted(wall),
+            _ => wall,
+        }
+    }
 }
 
 impl DeletionPermit {

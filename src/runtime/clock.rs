@@ -1,5 +1,5 @@
-//! Time. Cairn uses clocks for timeouts, for the expiry of signatures and for `LastModified`. The safety of data and
-//! the order of writes never depend on a clock.
+//! Time. Cairn uses clocks for timeouts, for the expiry of signatures and for `LastModified`. The order of writes never
+//! depends on a clock. Deletion by date does, so it uses the trusted time of a permit from `cairn-metadata`.
 //!
 //! Both production and simulation use tokio's timer. The simulator runs tokio's single-threaded scheduler with a paused
 //! clock, so time advances only when no task can run.
@@ -23,6 +23,12 @@ pub struct Elapsed;
 /// A source of wall-clock time.
 pub trait WallClock: Send + Sync + 'static {
     fn wall(&self) -> UnixMillis;
+
+    /// Returns the time since the machine started, including the time in which it slept. Nobody can set this clock.
+    fn since_boot(&self) -> Duration;
+
+    /// Returns whether the kernel says that a time server keeps the wall clock right.
+    fn is_synchronised(&self) -> bool;
 }
 
 /// The clock of a node. Cheap to clone.
@@ -50,6 +56,16 @@ impl Clock {
     /// Returns the wall-clock time.
     pub fn wall(&self) -> UnixMillis {
         self.0.wall.wall()
+    }
+
+    /// See [`WallClock::since_boot`].
+    pub fn since_boot(&self) -> Duration {
+        self.0.wall.since_boot()
+    }
+
+    /// See [`WallClock::is_synchronised`].
+    pub fn is_synchronised(&self) -> bool {
+        self.0.wall.is_synchronised()
     }
 
     /// # Cancel safety

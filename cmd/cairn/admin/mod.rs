@@ -5,6 +5,7 @@ mod account;
 pub(crate) mod arguments;
 mod backup;
 mod class;
+mod clock;
 mod cluster_key;
 mod cluster_key_replace;
 mod collect;
@@ -26,9 +27,11 @@ mod may_fail;
 mod metadata;
 mod node;
 mod origin;
+mod outlook;
 mod policy;
 mod provider;
 mod quota;
+mod reclaim_backups;
 mod recover;
 mod region;
 mod remote;
@@ -75,6 +78,7 @@ pub(crate) fn command() -> Command {
         .subcommand(api_command("collect", "Frees the space of deleted objects now, and shows how much was done"))
         .subcommand(heal::command())
         .subcommand(job::command())
+        .subcommand(clock::command())
         .subcommand(account::command())
         .subcommand(user::command())
         .subcommand(key::command())
@@ -106,6 +110,7 @@ pub(crate) fn command() -> Command {
                 .subcommand_required(true)
                 .subcommand(api_command("list", "Lists the metadata nodes, and how many shards each serves"))
                 .subcommands(backup::commands())
+                .subcommand(reclaim_backups::command())
                 .subcommand(restore::command().arg(data().required(true)))
                 .subcommand(convert::command().arg(data().required(true)))
                 .subcommand(
@@ -161,6 +166,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "list" => signed(matches, metadata::list),
                 "backup" => signed(matches, |client, output| backup::take(client, output, matches)),
                 "restore" => restore::run(matches, &data(matches)?),
+                "reclaim-backups" => signed(matches, |client, output| reclaim_backups::run(client, output, matches)),
                 "convert" => convert::run(matches, &data(matches)?),
                 "check-restore" => signed(matches, |client, output| backup::check(client, output).map(drop)),
                 "finish-restore" => signed(matches, |client, output| backup::finish(client, output, matches)),
@@ -183,6 +189,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "role" => role::run(client, output, verb, matches),
                 "provider" => provider::run(client, output, verb, matches),
                 "ldap" => ldap::run(client, output, verb, matches),
+                "clock" => clock::run(client, output, verb, matches),
                 "job" => job::run(client, output, verb, matches),
                 "key" => key::run(client, output, verb, matches),
                 "policy" => policy::run(client, output, verb, matches),

@@ -96,10 +96,10 @@ pub(super) fn arrive_removal<S: CatalogRead>(
             // then check whether the version may be removed. The tags and the ACL no longer matter.
             let stamps = Stamps { retention: stamps.retention, legal_hold: stamps.legal_hold, ..Stamps::default() };
             let meta = ObjectMeta { lock: command.removal.lock.clone(), ..ObjectMeta::default() };
-            merge(&mut version, &VersionState { meta, stamps, ..VersionState::default() }, draft.now)?;
-            let bypasses =
-                has_bypassed(&command.removal, &version, draft.now) && draft.has_reached(SHARED_REMOVALS_FORMAT)?;
-            check_removable(&version, draft.now, if bypasses { Bypass::Governance } else { Bypass::No })?;
+            merge(&mut version, &VersionState { meta, stamps, ..VersionState::default() }, draft.trusted_now)?;
+            let bypasses = has_bypassed(&command.removal, &version, draft.trusted_now)
+                && draft.has_reached(SHARED_REMOVALS_FORMAT)?;
+            check_removable(&version, draft.trusted_now, if bypasses { Bypass::Governance } else { Bypass::No })?;
             share.feed_arrival(draft, &scope.key, &version, FeedEvent::Removed, source);
             let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
             edit.remove_arrived(draft, &mut share, &version)?;
@@ -215,7 +215,7 @@ fn change<S: CatalogRead>(
 ) -> Result<Arrived, Halt> {
     let (terms, scope) = (&command.terms, &command.terms.scope);
     check_same_version(draft, command, &version)?;
-    if version.is_marker() || !merge(&mut version, &command.state, draft.now)? {
+    if version.is_marker() || !merge(&mut version, &command.state, draft.trusted_now)? {
         return Ok(Arrived::Unchanged);
     }
     check_lockable(terms, &version)?;

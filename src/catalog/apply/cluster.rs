@@ -72,7 +72,7 @@ pub(super) fn revoke_certificate<S: CatalogRead>(
     let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     row.revoked.entry(command.serial.clone()).or_insert(command.expires);
     if row.revoked.len() > REVOKED_CERTIFICATES_MAX {
-        row.revoked.retain(|_, expires| expires.0 == 0 || *expires >= draft.now);
+        row.revoked.retain(|_, expires| expires.0 == 0 || *expires >= draft.trusted_now);
     }
     if row.revoked.len() > REVOKED_CERTIFICATES_MAX || !(1..=SERIAL_BYTES_MAX).contains(&command.serial.len()) {
         return refuse(Refusal::OutOfBounds);

@@ -2,7 +2,7 @@
 //! version uses this one check.
 //!
 //! # Invariants
-//! An action takes effect only on the version that the sender saw, with the same tags, lock, class and newer versions.
+//! An action takes effect only on the version that the sender saw, with the same tags, lock, class and successor.
 //! Its date has come by the shard's own clock, and no destination of the bucket still waits for the version.
 //! `Share::enter` checks the configuration version.
 
@@ -16,6 +16,7 @@ use super::key_edit::find_head;
 use super::share::Share;
 use crate::answer::deliveries;
 use crate::command::{Decision, KeyScope};
+use crate::format::BUSY_KEYS_FORMAT;
 use crate::keys::{ObjectRowKey, Table, object_prefix, prefix_range, version_key};
 use crate::limits::{ACTIONS_PER_COMMAND_MAX, NEWER_NONCURRENT_MAX};
 use crate::reply::{ActionOutcome, Refusal};
@@ -75,7 +76,7 @@ impl KeyCheck {
         decision: &Decision,
     ) -> Result<VersionRow, Halt> {
         let scope = &decision.scope;
-        if draft.now < decision.due {
+        if draft.trusted_now < decision.due {
             return refuse(Refusal::ActionRefused(ActionOutcome::NotDue));
         }
         let version = draft.get::<VersionRow>(&version_key(scope.bucket, &scope.key, decision.order))?;
@@ -95,7 +96,9 @@ impl KeyCheck {
         decision: &Decision,
     ) -> Result<bool, ReadError> {
         let Decision { scope, order, position, .. } = decision;
-        if self.latest != Some(position.latest) {
+        // A newer version can only make a noncurrent version more due.
+        let is_noncurrent = position.latest != *order && position.successor.is_some();
+        if self.latest != Some(position.latest) && !(is_noncurrent && draft.has_reached(BUSY_KEYS_FORMAT)?) {
             return Ok(false);
         }
         if position.latest == *order {

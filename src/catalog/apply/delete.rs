@@ -96,7 +96,7 @@ fn remove<S: CatalogRead>(
 ) -> Result<Deleted, Halt> {
     let bypass = if command.bypass_governance { Bypass::Governance } else { Bypass::No };
     if !Bug::LockIgnored.is_planted() {
-        check_removable(version, draft.now, bypass)?;
+        check_removable(version, draft.trusted_now, bypass)?;
     }
     edit.remove(draft, share, version, OldBody::Discard)?;
     Ok(Deleted { version: Some(version_name(version)), marker: version.is_marker(), ..Deleted::default() })

@@ -22,6 +22,9 @@ pub(super) struct Draft<'a, S> {
     pub(super) index: LogIndex,
     /// The time that is stored in the command. So all members of the shard use the same time.
     pub(super) now: UnixMillis,
+    /// `now` without the time that the leader's clock has skipped. Use it to ask whether a retention has ended or a
+    /// deletion is due. Use `now` to date a row: if the clock proves right, an older date would make the row due early.
+    pub(super) trusted_now: UnixMillis,
     pub(super) session: SessionId,
     /// Number of the command within the sender's session.
     pub(super) number: RequestNumber,
@@ -48,6 +51,7 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
             shard,
             index,
             now: command.proposed_at,
+            trusted_now: command.trusted_at.unwrap_or(command.proposed_at),
             session: command.session,
             number: command.number,
             session_row: SessionRow::default(),

@@ -148,7 +148,8 @@ impl<'a> KeyExpiry<'a> {
 }
 
 fn require_unlocked<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> Result<(), Halt> {
-    check_removable(version, draft.now, Bypass::No).or_else(|_| refuse(Refusal::ActionRefused(ActionOutcome::Locked)))
+    check_removable(version, draft.trusted_now, Bypass::No)
+        .or_else(|_| refuse(Refusal::ActionRefused(ActionOutcome::Locked)))
 }
 
 /// Aborts uploads until a key lies in another shard.
@@ -165,7 +166,7 @@ pub(super) fn expire_uploads<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
         let scope = scope_of(due);
         acted.outcomes.push(match open_upload(draft.state, &share.row, &scope, due.upload)? {
             None => ActionOutcome::Changed,
-            Some(_) if draft.now < due.due => ActionOutcome::NotDue,
+            Some(_) if draft.trusted_now < due.due => ActionOutcome::NotDue,
             Some(row) => {
                 end_upload(draft, &mut share, &scope, due.upload, &row, NumberSet::default())?;
                 share.cause = Some(LifecycleCause::Expiration);

@@ -81,7 +81,7 @@ fn check_command<S: CatalogRead>(draft: &Draft<'_, S>, command: &ImportVersion) 
 /// Refuses if the version has a lock that the source cannot have bypassed.
 fn check_unlocked<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> Result<(), Halt> {
     let was_set_here = version.stamps.as_ref().is_some_and(|stamps| Stamps::is_by_client(stamps.retention));
-    check_removable(version, draft.now, if was_set_here { Bypass::No } else { Bypass::Governance })
+    check_removable(version, draft.trusted_now, if was_set_here { Bypass::No } else { Bypass::Governance })
 }
 
 /// Merges the attributes that have changed at the source, and that no client has changed here.
@@ -104,7 +104,7 @@ fn change<S: CatalogRead>(
     let stamp = |present, differs: bool| if differs && !Stamps::is_by_client(present) { next } else { present };
     let (old_lock, mut lock) = (old.lock(), new.lock());
     // A compliance retention wins a merge without a newer stamp, so a client's retention must be left out here.
-    if Stamps::is_by_client(old.stamps.retention) || weakens_compliance(&old_lock, lock.retention, draft.now) {
+    if Stamps::is_by_client(old.stamps.retention) || weakens_compliance(&old_lock, lock.retention, draft.trusted_now) {
         lock.retention = old_lock.retention;
     }
     let stamps = Stamps {
@@ -116,7 +116,7 @@ fn change<S: CatalogRead>(
     };
     let mut state = VersionState { stamps, ..new.clone() };
     state.meta.lock = Some(lock);
-    if version.is_marker() || !merge(&mut version, &state, draft.now)? {
+    if version.is_marker() || !merge(&mut version, &state, draft.trusted_now)? {
         return Ok(ImportOutcome::Unchanged);
     }
     check_lockable(terms, &version)?;

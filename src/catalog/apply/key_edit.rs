@@ -122,7 +122,7 @@ impl KeyEdit {
         self.make_latest(version);
         if let Some(order) = replaced {
             let row: VersionRow = draft.required(&version_key(self.bucket, &self.key, order))?;
-            check_removable(&row, draft.now, Bypass::No)?;
+            check_removable(&row, draft.trusted_now, Bypass::No)?;
             self.remove_replaced(draft, share, &row, old_body)?;
         }
         Ok(())
@@ -137,7 +137,7 @@ impl KeyEdit {
         latest: &VersionRow,
         successor: VersionOrder,
     ) -> Result<(), Halt> {
-        check_removable(latest, draft.now, Bypass::No)?;
+        check_removable(latest, draft.trusted_now, Bypass::No)?;
         self.remove_replaced(draft, share, latest, OldBody::Moved)?;
         if self.head.is_none() {
             return Ok(());

@@ -4,7 +4,7 @@
 //! # Invariants
 //! No command removes or replaces a version that has active compliance retention or a legal hold. Active compliance
 //! retention is never shortened. Under governance retention, only a caller with the bypass permission can remove the
-//! version or shorten the retention. Expiry is checked against the time at which the leader proposed the command.
+//! version or shorten the retention. Expiry is checked against the command's trusted time (`Draft::trusted_now`).
 
 use cairn_types::UnixMillis;
 use cairn_types::s3::{Retention, RetentionMode};

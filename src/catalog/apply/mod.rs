@@ -15,6 +15,7 @@ mod body;
 mod buckets;
 mod checked;
 mod class_change;
+mod clock;
 mod cluster;
 mod complete;
 mod conditions;

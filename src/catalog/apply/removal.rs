@@ -84,7 +84,7 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetR
     let mut share = Share::enter(draft, &command.scope)?;
     let key = removal_key(command.scope.bucket, &command.scope.key, command.order);
     let Some(row) = draft.get::<RemovalRow>(&key)? else { return Ok(Stepped::default()) };
-    let is_old = |since: UnixMillis| draft.now.0 >= since.0.saturating_add(REMOVAL_KEPT_MS);
+    let is_old = |since: UnixMillis| draft.trusted_now.0 >= since.0.saturating_add(REMOVAL_KEPT_MS);
     let mut is_due = !command.cancel && row.unneeded_since.is_some_and(is_old);
     let notes_every_row = draft.has_reached(NOTED_REMOVALS_FORMAT)?;
     if is_due && row.source.is_none() && notes_every_row {

@@ -41,7 +41,7 @@ pub(super) fn rename_object<S: CatalogRead>(
     }
     check_http(&command.source_conditions, source.current())?;
     check_http(&command.conditions, target.current())?;
-    check_removable(&before, draft.now, Bypass::No)?;
+    check_removable(&before, draft.trusted_now, Bypass::No)?;
     let order = target.next_order(draft);
     let mut version = VersionRow {
         order,

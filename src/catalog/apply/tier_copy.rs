@@ -13,7 +13,8 @@ use super::key_edit::find_head;
 use super::multipart::{discard_part_body, stored_length};
 use super::share::Share;
 use super::{runs, tier_objects};
-use crate::command::{Body, CopyFromTier, DropTierCopy, KeyScope, RecallVersion, RestoreVersion};
+use crate::command::{Body, CopyFromTier, DropTierCopy, EndLostRestore, KeyScope, RecallVersion, RestoreVersion};
+use crate::format::RESTORED_IN_PLACE_FORMAT;
 use crate::keys::{head_key, part_inline_key, part_key, version_key};
 use crate::limits::INLINE_BYTES_MAX;
 use crate::reply::{Refusal, Restoring};
@@ -117,8 +118,11 @@ pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Restor
     let share = Share::enter(draft, &command.scope)?;
     let mut edit = PlaceEdit { share, ..PlaceEdit::read(draft, &command.scope, command.order)? };
     let Some(place) = edit.version.body.tier().filter(|place| place.archive).cloned() else {
-        return Ok(Restoring::NotArchived);
+        return restore_in_place(draft, edit, command);
     };
+    if !place.has_copy() && is_lost(draft, &place)? {
+        return Ok(Restoring::Lost);
+    }
     let reply = match &place.restore {
         Some(restore) if restore.ongoing => return Ok(Restoring::InProgress),
         Some(_) => Restoring::Extended,
@@ -128,6 +132,43 @@ pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Restor
     let RestoreVersion { keep_millis, ends_exactly, .. } = *command;
     edit.store_place(draft, TierPlace { restore: Some(ongoing()), keep_millis, ends_exactly, ..place })?;
     Ok(reply)
+}
+
+/// Ends a restore that cannot succeed. Otherwise its client would wait for ever.
+pub(super) fn end_lost_restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &EndLostRestore) -> Result<(), Halt> {
+    let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
+    let place = edit.place()?;
+    if place.restore.is_none() || place.has_copy() || !is_lost(draft, &place)? {
+        return refuse(Refusal::SourceChanged);
+    }
+    free_local_bytes(draft, &command.scope, &edit.version)?;
+    edit.store_place(draft, TierPlace { runs: None, copied: 0, restore: None, ..place })
+}
+
+/// Returns whether the object of `place` is marked as lost. No object is before format 3.
+fn is_lost<S: CatalogRead>(draft: &Draft<'_, S>, place: &TierPlace) -> Result<bool, Halt> {
+    Ok(tier_objects::find(draft, &place.object)?.is_some_and(|row| row.loss.is_some()))
+}
+
+/// Lets a readable version count as restored. The gateway decides which classes allow that.
+fn restore_in_place<S: CatalogRead>(
+    draft: &mut Draft<'_, S>,
+    mut edit: PlaceEdit<'_>,
+    command: &RestoreVersion,
+) -> Result<Restoring, Halt> {
+    if edit.version.is_marker() || !draft.has_reached(RESTORED_IN_PLACE_FORMAT)? {
+        return Ok(Restoring::NotArchived);
+    }
+    edit.tell_subscribers(draft, FeedEvent::RestoreRequested);
+    edit.tell_subscribers(draft, FeedEvent::RestoreCompleted);
+    let terms =
+        TierPlace { keep_millis: command.keep_millis, ends_exactly: command.ends_exactly, ..TierPlace::default() };
+    let state = RestoreState { expires: expiry(draft.now, &terms), in_place: true, ..RestoreState::default() };
+    let PlaceEdit { scope, mut share, version } = edit;
+    let restored = VersionRow { restored_in_place: Some(Box::new(state)), ..version.clone() };
+    store_moved(draft, &mut share, scope, &version, &restored)?;
+    share.store(draft)?;
+    Ok(Restoring::Extended)
 }
 
 /// Makes a version leave its tier as soon as its bytes are back.
@@ -148,7 +189,9 @@ pub(super) fn copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CopyFromT
     match &place.upload {
         Some(upload) => copy_part(draft, command, upload, edit.version.body.home(&command.scope.key))?,
         None => match place_body(draft, &command.scope, &command.body, command.order)? {
-            BodyPlace::Runs(runs) if stored_length(&command.body) == place.object.length => place.runs = Some(runs),
+            BodyPlace::Runs(runs) if stored_length(&command.body) == edit.version.body.stored_length() => {
+                place.runs = Some(runs)
+            }
             _ => return refuse(Refusal::OutOfBounds),
         },
     }
@@ -190,7 +233,8 @@ fn copy_part<S: CatalogRead>(
 pub(super) fn drop_copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DropTierCopy) -> Result<(), Halt> {
     let mut edit = PlaceEdit::read(draft, &command.scope, command.order)?;
     let place = edit.place()?;
-    let has_ended = place.restore.as_ref().is_some_and(|restore| !restore.ongoing && restore.expires <= draft.now);
+    let has_ended =
+        place.restore.as_ref().is_some_and(|restore| !restore.ongoing && restore.expires <= draft.trusted_now);
     if !has_ended && !command.again {
         return refuse(Refusal::SourceChanged);
     }

@@ -20,7 +20,7 @@ use crate::state::{CatalogRead, ReadError, contradiction};
 pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdvanceTierObject) -> Result<(), Halt> {
     use TierObjectState::{Deletable, Intent, Kept};
     let before = find(draft, &command.object)?;
-    let age = before.as_ref().map_or(0, |row| draft.now.0.saturating_sub(row.time.0));
+    let age = before.as_ref().map_or(0, |row| draft.trusted_now.0.saturating_sub(row.time.0));
     let state = match (&command.step, before.as_ref().map(|row| row.state)) {
         (TierStep::Renew, Some(Intent)) => Some(Intent),
         (TierStep::Abandon(wait), Some(Intent)) | (TierStep::Release(wait), Some(Kept)) if age >= *wait => {
@@ -64,6 +64,18 @@ pub(super) fn mark_used<S: CatalogRead>(
     key: &ObjectKey,
     order: VersionOrder,
 ) -> Result<(), ReadError> {
+    let row = used_row(draft, place, bucket, key, order)?;
+    replace(draft, &place.object, Some(row))
+}
+
+/// Returns the row that [`mark_used`] writes.
+pub(super) fn used_row<S: CatalogRead>(
+    draft: &Draft<'_, S>,
+    place: &TierPlace,
+    bucket: BucketId,
+    key: &ObjectKey,
+    order: VersionOrder,
+) -> Result<TierObjectRow, ReadError> {
     let (state, time) = match &place.restore {
         None if !place.recalled => (TierObjectState::Used, UnixMillis(0)),
         Some(restore) if !restore.ongoing => (TierObjectState::Restored, restore.expires),
@@ -72,15 +84,21 @@ pub(super) fn mark_used<S: CatalogRead>(
     };
     let (object, key) = (place.object.clone(), key.clone());
     let before = draft.get::<TierObjectRow>(&tier_object_key(draft.shard.shard, &object.tier, object.id))?;
-    let loss = before.and_then(|row| row.loss);
-    let row = TierObjectRow { object, state, time, bucket, key, order, loss, ..Default::default() };
-    replace(draft, &place.object, Some(row))
+    let TierObjectRow { loss, upload, .. } = before.unwrap_or_default();
+    Ok(TierObjectRow { object, state, time, bucket, key, order, loss, upload, ..Default::default() })
 }
 
 /// Records that the version of an object has been removed, or has other bytes from now on.
 pub(super) fn mark_unused<S: CatalogRead>(draft: &mut Draft<'_, S>, object: &TierObject) -> Result<(), ReadError> {
-    let row =
-        TierObjectRow { object: object.clone(), state: TierObjectState::Kept, time: draft.now, ..Default::default() };
+    let before = draft.get::<TierObjectRow>(&tier_object_key(draft.shard.shard, &object.tier, object.id))?;
+    let upload = before.and_then(|row| row.upload);
+    let row = TierObjectRow {
+        object: object.clone(),
+        state: TierObjectState::Kept,
+        time: draft.now,
+        upload,
+        ..Default::default()
+    };
     replace(draft, object, Some(row))
 }
 

@@ -87,7 +87,7 @@ fn apply<S: CatalogRead>(
     change: &VersionChange,
 ) -> Result<(), Halt> {
     if matches!(change, VersionChange::Encryption(_)) && draft.has_reached(TRANSIT_FORMAT)? {
-        check_removable(version, draft.now, Bypass::No)?;
+        check_removable(version, draft.trusted_now, Bypass::No)?;
     }
     let meta = &mut version.meta;
     match change {
@@ -98,10 +98,10 @@ fn apply<S: CatalogRead>(
             return refuse(Refusal::ObjectLockOff);
         }
         VersionChange::Retention(change) => {
-            set_retention(lock(&mut meta.lock), change, draft.now)?;
+            set_retention(lock(&mut meta.lock), change, draft.trusted_now)?;
             meta.lock = meta.lock.take().filter(|lock| *lock != ObjectLock::default());
             if let Some(replica) = &mut version.replica {
-                set_both_retentions(replica, change, draft.now)?;
+                set_both_retentions(replica, change, draft.trusted_now)?;
             }
         }
         // Keep the `ObjectLock` when the legal hold is lifted, so that a GET can report the hold as off.

@@ -8,6 +8,7 @@ use super::arrival::{
 use super::bucket::{
     CreateBucket, FinishDeleteBucket, ForgetBuckets, RecordConfiguration, SealBucket, SetBucketDocument, SetBucketState,
 };
+use super::clock::{AcceptClock, NoteClock};
 use super::declaration::commands;
 use super::feed::{AddReader, AdvanceReader, CutFeed, NoteComparison, OpenGap, RemoveReader};
 use super::garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
@@ -28,10 +29,10 @@ use super::object::{AppendObject, DeleteObject, PublishVersion, RenameObject, Re
 use super::quota::{GiveSlice, NameOwner, OpenSlice, TakeSlice};
 use super::region::{PutRegionDocument, ReportReplicator};
 use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
-use super::tier_list::{DeleteTier, PutTier};
+use super::tier_list::{DeleteTier, NoteTierScrub, PutTier, StampTier};
 use super::tiered::{
-    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, NoteTierLoss, RecallVersion,
-    RestoreVersion, SwitchToTier,
+    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, EndLostRestore, NoteTierLoss,
+    RecallVersion, RestoreVersion, SwitchToTier,
 };
 use crate::reply::{
     Acted, Arrived, BucketChanged, Completed, Deleted, ImportOutcome, PartPublished, Published, Restoring, Stepped,
@@ -72,6 +73,16 @@ commands! {
             shard: Any, session: Optional, format: FIRST_FORMAT, roles: [Operator],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: format::raise;
+
+        220 => NoteClock(NoteClock),
+            shard: Any, session: Optional, format: DOUBTS_FORMAT, roles: [Metadata],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: clock::note;
+
+        221 => AcceptClock(AcceptClock),
+            shard: Any, session: Optional, format: DOUBTS_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: clock::accept;
 
         /// Sets the region number that new versions get.
         6 => SetRegionNumber(RegionNumber),
@@ -362,6 +373,11 @@ commands! {
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: tier_objects::note_loss;
 
+        211 => EndLostRestore(Box<EndLostRestore>),
+            shard: Data, session: Required, format: TIER_LOSSES_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_copy::end_lost_restore;
+
         /// Creates the cluster.
         60 => InitCluster(Box<InitCluster>),
             shard: Root, session: Optional, format: FIRST_FORMAT, roles: [Operator],
@@ -609,6 +625,16 @@ commands! {
             shard: Root, session: Required, format: LIFECYCLE_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: tier_list::delete;
+
+        205 => StampTier(Box<StampTier>),
+            shard: Root, session: Optional, format: TIER_OWNER_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_list::stamp;
+
+        210 => NoteTierScrub(Box<NoteTierScrub>),
+            shard: Root, session: Required, format: TIER_SCRUB_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: (), handler: tier_list::note_scrub;
 
         /// Copies a version from the source of a migration.
         150 => ImportVersion(Box<ImportVersion>),

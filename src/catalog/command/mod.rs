@@ -9,6 +9,7 @@ mod arrival;
 mod body;
 mod bucket;
 mod checked;
+mod clock;
 mod declaration;
 mod feed;
 mod garbage;
@@ -41,6 +42,7 @@ pub use bucket::{
     SetBucketState,
 };
 pub use checked::CheckedObject;
+pub use clock::{AcceptClock, NoteClock};
 pub use declaration::CommandRules;
 pub(crate) use declaration::{AppliedBy, SessionRule, commands};
 pub use feed::{
@@ -70,10 +72,10 @@ pub use object::{
 pub use quota::{GiveSlice, NameOwner, OpenSlice, TakeSlice};
 pub use region::{PutRegionDocument, ReportReplicator};
 pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
-pub use tier_list::{DeleteTier, PutTier};
+pub use tier_list::{DeleteTier, NoteTierScrub, PutTier, StampTier};
 pub use tiered::{
-    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, NoteTierLoss, RecallVersion,
-    RestoreVersion, SwitchToTier, TierFinding, TierStep, TierSwitch,
+    AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, EndLostRestore, NoteTierLoss,
+    RecallVersion, RestoreVersion, SwitchToTier, TierFinding, TierStep, TierSwitch,
 };
 pub use typed::{
     ClearDegraded, FinishRestore, MarkDegraded, Noop, RaiseFormat, RequireRelease, SetRange, SetRegionNumber, StandIn,
@@ -93,5 +95,7 @@ record! {
         /// Time on the leader's clock when it proposed the command. Members use this time instead of their own clocks.
         4 => pub proposed_at: UnixMillis,
         5 => pub body: CommandBody,
+        /// Set while the leader doubts its clock, from format 3 on: `proposed_at` without the time that was skipped.
+        6 => pub trusted_at: Option<UnixMillis>,
     }
 }

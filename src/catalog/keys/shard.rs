@@ -135,3 +135,7 @@ pub fn digest_key(shard: ShardId) -> Bytes {
 pub fn format_key(shard: ShardId) -> Bytes {
     with_suffix(Table::Format, shard, &[])
 }
+
+pub fn clock_key(shard: ShardId) -> Bytes {
+    with_suffix(Table::Clock, shard, &[])
+}

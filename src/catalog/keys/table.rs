@@ -73,6 +73,8 @@ pub enum Table {
     TierCounts = 54,
     /// The shard's slices of the quotas of accounts.
     AccountSlice = 55,
+    /// The time that the shard trusts.
+    Clock = 60,
     /// Written only in upgrade tests, by a build that acts as the next release.
     StandIn = 63,
     Cluster = 64,
@@ -144,7 +146,7 @@ impl Table {
     ];
 
     /// Tables that every shard has. In their row keys, a shard id follows the table number.
-    pub const OF_SHARDS: [Self; 21] = [
+    pub const OF_SHARDS: [Self; 22] = [
         Self::Horizon,
         Self::Session,
         Self::Reply,
@@ -166,6 +168,7 @@ impl Table {
         Self::TierQueue,
         Self::TierCounts,
         Self::AccountSlice,
+        Self::Clock,
     ];
 
     /// Tables that only the root shard has. In their row keys, the root shard's id follows the table number.

@@ -86,7 +86,7 @@ pub use session::{GenerationRow, HorizonRow, LeaseRow, SessionRow};
 pub use shard::{DigestRow, FormatRow, RangeRow, ReleaseInfo, ShardRow};
 pub use share::{ShareRow, ShareState, Usage};
 pub use subscriber::{Hold, Loss, ReaderKind, Subscriber};
-pub use tier_list::{TierList, TierRow, TierScrub, TierState};
+pub use tier_list::{OwnerStamp, TierList, TierRow, TierScrub, TierStamp, TierState};
 pub use tiered::{
     TierCounts, TierLoss, TierLossKind, TierObject, TierObjectRow, TierObjectState, TierPlace, TierUpload,
 };

@@ -90,7 +90,7 @@ impl<S: CatalogRead + ?Sized> CatalogRead for &S {
 }
 
 /// Reads and decodes the row under `key`.
-pub(crate) fn read_row<R: Row>(state: &(impl CatalogRead + ?Sized), key: &Bytes) -> Result<Option<R>, ReadError> {
+pub fn read_row<R: Row>(state: &(impl CatalogRead + ?Sized), key: &Bytes) -> Result<Option<R>, ReadError> {
     state.get(key)?.map(|value| decode_row(key, value)).transpose()
 }
 

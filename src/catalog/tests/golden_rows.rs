@@ -362,6 +362,15 @@ fn root(golden: &mut Golden, bucket: BucketId) {
     };
     golden.row("cluster", cluster_key(), cluster);
     golden.row("cluster during a rotation of its key", cluster_key(), cluster_with_keys());
+    let contest = Contest {
+        kind: PartnerKind::Region,
+        name: "west".into(),
+        since: UnixMillis(7),
+        evidence: "e".into(),
+        ..Contest::default()
+    };
+    let contested = ClusterRow { contests: vec![contest], ..ClusterRow::default() };
+    golden.row("cluster with a contested link", cluster_key(), contested);
     let profile = NodeProfile {
         name: "n".into(),
         address: "127.0.0.1:1".into(),
@@ -767,6 +776,8 @@ fn formats(golden: &mut Golden) {
     let required = Some(ReleaseInfo::new("0.3.0", FormatNumber(3)));
     let row = FormatRow { format: FormatNumber(2), required, ..FormatRow::default() };
     golden.row("format", format_key(ShardId::ROOT), row);
+    let row = ClockRow { expected: UnixMillis(1), wall: UnixMillis(2), waited_millis: 3, ..ClockRow::default() };
+    golden.row("clock", clock_key(ShardId(3)), row);
     golden.row("stand-in", shard_prefix(Table::StandIn, ShardId::ROOT).into(), ());
 }
 
@@ -884,6 +895,27 @@ fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
     let lost = TierObjectRow { loss, ..TierObjectRow::default() };
     golden.row("tier counts with a loss", tier_counts_key(shard, "cold"), TierCounts::of(&lost));
     golden.row("lost tier object", tier_object_key(shard, "cold", id), lost);
+    tier_scrubs(golden, shard, id);
+}
+
+fn tier_scrubs(golden: &mut Golden, shard: ShardId, id: TierObjectId) {
+    let upload = Some(TierUpload { size: 80, version_id: "v1".into(), ..TierUpload::default() });
+    let uploaded = TierObjectRow { upload, ..TierObjectRow::default() };
+    golden.row("tier object with its upload", tier_object_key(shard, "cold", id), uploaded);
+    let tier = TierRow { scrub_budget: Some(0), scrub_interval_millis: Some(9), ..TierRow::default() };
+    let scrub = TierScrub {
+        tier: "cold".into(),
+        round_began: UnixMillis(2),
+        round_ended: Some(UnixMillis(1)),
+        next: Some(id),
+        offset: 5,
+        round_bytes: 6,
+        day_began: UnixMillis(7),
+        day_bytes: 8,
+        ..TierScrub::default()
+    };
+    let list = TierList { tiers: vec![tier], scrubs: vec![scrub], ..TierList::default() };
+    golden.row("tiers with a scrub", tiers_key(), list);
 }
 
 fn replica_defaults(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {

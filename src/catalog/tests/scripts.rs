@@ -53,9 +53,17 @@ pub(crate) fn play(script: &str, mut observe: impl FnMut(&Shard, &Command)) -> S
                 }
                 let words = Words::parse(words);
                 let proposed_at = UnixMillis(words.number("at").unwrap_or(1_000));
+                let trusted_at = words.number("trusted").map(UnixMillis);
                 let body = command(&words);
-                let command =
-                    Command { session, number, request_floor: floor, proposed_at, body, ..Command::default() };
+                let command = Command {
+                    session,
+                    number,
+                    request_floor: floor,
+                    proposed_at,
+                    body,
+                    trusted_at,
+                    ..Command::default()
+                };
                 observe(&shard, &command);
                 shard.index = shard.index.next();
                 let applied = apply(&shard.state, &shard.context, shard.index, &command).expect("rows are readable");

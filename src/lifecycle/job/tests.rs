@@ -44,6 +44,15 @@ impl WallClock for SetClock {
     fn wall(&self) -> UnixMillis {
         UnixMillis(self.0.load(Ordering::Relaxed))
     }
+
+    /// Follows the wall clock, so the time really passes.
+    fn since_boot(&self) -> std::time::Duration {
+        std::time::Duration::from_millis(self.wall().0)
+    }
+
+    fn is_synchronised(&self) -> bool {
+        false
+    }
 }
 
 struct Cluster {

@@ -15,6 +15,7 @@
 
 mod attempts;
 mod backup;
+mod clock;
 mod counts;
 mod feeds;
 mod leaders;
@@ -39,6 +40,7 @@ use parking_lot::Mutex;
 
 use self::attempts::Attempts;
 pub use self::backup::{BackupHeader, BackupPiece, BackupSource};
+pub use self::clock::ClockDoubt;
 use self::leaders::Leaders;
 use self::slow_leader::LeaderChecks;
 use crate::error::MetadataError;

@@ -16,6 +16,7 @@
 //! applied, only this shard stops.
 
 mod answers;
+mod clock_watch;
 mod compare;
 mod export;
 mod feed_space;
@@ -31,6 +32,7 @@ mod open;
 mod peers;
 mod recover;
 mod recover_shards;
+mod rehearsal;
 mod renewals;
 mod renumber;
 mod restart;
@@ -42,6 +44,7 @@ mod shard;
 mod start;
 mod status;
 mod step_down;
+mod trusted_time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

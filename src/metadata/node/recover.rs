@@ -17,7 +17,7 @@
 use std::io;
 use std::sync::Arc;
 
-use cairn_catalog::command::Command;
+use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::format::Release;
 use cairn_journal::OnFence;
 use cairn_runtime::disk::Disk;
@@ -221,7 +221,10 @@ pub(super) fn last_change_of<'a>(shards: impl Iterator<Item = &'a Survivor>) -> 
 async fn last_change(store: &LogStore, shard: ShardId, last: LogIndex) -> io::Result<Option<UnixMillis>> {
     let entries = store.entries_from(shard, last.0.saturating_sub(LAST_CHANGE_ENTRIES_MAX)).await?;
     Ok(entries.into_iter().rev().find_map(|entry| match entry.payload {
-        EntryPayload::Normal(proposal) => Command::decode(proposal.0).ok().map(|command| command.proposed_at),
+        EntryPayload::Normal(proposal) => {
+            let command = Command::decode(proposal.0).ok()?;
+            (!matches!(command.body, CommandBody::NoteClock(_))).then_some(command.proposed_at)
+        }
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     }))
 }

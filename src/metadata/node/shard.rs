@@ -6,7 +6,6 @@
 //! arrived. If a shard has only one voter, that voter needs no rounds once it has applied an entry of its own term.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 
 use cairn_catalog::command::{Command, CommandBody};
@@ -17,7 +16,7 @@ use cairn_catalog::rows::ReleaseInfo;
 use cairn_catalog::state::ReadError;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::record::{Field, Record, Writer};
-use cairn_types::{FormatNumber, LogIndex, NodeId, ShardId, UnixMillis};
+use cairn_types::{FormatNumber, LogIndex, NodeId, ShardId};
 use metrics::Counter;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
@@ -26,6 +25,7 @@ use openraft::{Raft, ReadPolicy};
 use super::Node;
 use super::heartbeats::Heartbeats;
 use super::identity::{HostedShard, IdentityRecord};
+use super::trusted_time::{MemberTime, Stamp};
 use crate::learners::Learners;
 use crate::limits::{COMMAND_BYTES_MAX, ELECTION_MAX, PROPOSAL_WAIT_MAX, STOP_GRACE};
 use crate::log::{ShardLog, ShardLogStorage};
@@ -42,6 +42,8 @@ static COPIED_BYTES: LazyLock<Counter> =
 
 /// Tag of the field `proposed_at` in an encoded command.
 const PROPOSED_AT_TAG: u32 = 4;
+/// Tag of the field `trusted_at`.
+const TRUSTED_AT_TAG: u32 = 6;
 
 /// A running member of a shard.
 pub(crate) struct Shard {
@@ -53,8 +55,7 @@ pub(crate) struct Shard {
     pub(super) elections: Arc<Elections>,
     node: NodeId,
     clock: Clock,
-    /// Timestamp of the last command proposed here. The timestamps assigned by one leader never decrease.
-    proposed: AtomicU64,
+    pub(super) time: MemberTime,
     rounds: Arc<Rounds<Result<(), ServiceError>>>,
     /// The snapshots that this member is sending as the leader, and the progress of their receivers.
     pub(crate) copies: Arc<Copies>,
@@ -136,7 +137,7 @@ impl Shard {
             log,
             node: id,
             clock: node.context.clock.clone(),
-            proposed: AtomicU64::new(0),
+            time: MemberTime::new(node.context.clock.clone()),
             rounds,
             low_space: Arc::clone(&parts.low_space),
             copies: Arc::clone(&parts.copies),
@@ -162,7 +163,7 @@ impl Shard {
         if let Some(refusal) = self.refusal_by_format(&command.body, deadline).await? {
             return Ok(Reply::Refused(refusal));
         }
-        let proposal = encode(command, self.next_time());
+        let proposal = encode(command, self.stamp(deadline).await?);
         if proposal.0.len() > COMMAND_BYTES_MAX {
             return Err(ServiceError::Invalid);
         }
@@ -171,7 +172,12 @@ impl Shard {
         let permit = self.clock.until(until, node.budget.take(proposal.0.len() as u64)).await;
         let _permit = permit.map_err(|_| ServiceError::Busy)?;
         match self.clock.until(deadline, self.raft.client_write(proposal)).await {
-            Ok(Ok(written)) => Ok(written.data.0),
+            Ok(Ok(written)) => {
+                if matches!(command.body, CommandBody::AcceptClock(_)) {
+                    self.read_clock_row().await.map_err(|_| ServiceError::Unknown)?;
+                }
+                Ok(written.data.0)
+            }
             Ok(Err(error)) => Err(write_error(error)),
             Err(_) => Err(ServiceError::Unknown),
         }
@@ -218,8 +224,10 @@ impl Shard {
     pub(crate) async fn query(&self, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError> {
         self.confirm_lead(deadline).await?;
         let at = self.state.applied().map(|id| LogIndex(id.index())).unwrap_or_default();
+        let tells_time = matches!(*query, Query::Cluster | Query::Format);
         let answer = self.state.answer(query).await.map_err(|error| read_error(self.id, &error))?;
-        Ok(Answered { answer, at, ..Answered::default() })
+        let clock = if tells_time { self.present_clock(deadline).await? } else { None };
+        Ok(Answered { answer, at, clock, ..Answered::default() })
     }
 
     /// Confirms that this member is the leader and has applied every command that was committed before this call.
@@ -291,13 +299,6 @@ impl Shard {
         let hint = self.leader().filter(|leader| *leader != self.node);
         Err(ServiceError::NotLeader { hint })
     }
-
-    /// Returns the current time. If the clock has gone back, returns the time of the last command instead.
-    fn next_time(&self) -> UnixMillis {
-        let now = self.clock.wall().0;
-        let last = self.proposed.fetch_max(now, Ordering::Relaxed);
-        UnixMillis(last.max(now))
-    }
 }
 
 /// Everything needed to run a round of heartbeats on behalf of reads.
@@ -350,10 +351,11 @@ fn only_voter(membership: &Membership) -> Option<NodeId> {
 }
 
 /// Encodes a command with its timestamp. The log stores and replicates these bytes unchanged.
-fn encode(command: &Command, at: UnixMillis) -> Proposal {
+fn encode(command: &Command, stamp: Stamp) -> Proposal {
     let mut out = Writer::with_capacity(1_024);
     command.write_fields(&mut out);
-    at.write(PROPOSED_AT_TAG, &mut out);
+    stamp.proposed_at.write(PROPOSED_AT_TAG, &mut out);
+    stamp.trusted_at.write(TRUSTED_AT_TAG, &mut out);
     Proposal(out.into_bytes())
 }
 
@@ -379,7 +381,7 @@ fn linearize_error(error: RaftError<RaftTypes, LinearizableReadError<RaftTypes>>
     }
 }
 
-fn read_error(shard: ShardId, error: &ReadError) -> ServiceError {
+pub(super) fn read_error(shard: ShardId, error: &ReadError) -> ServiceError {
     tracing::error!(%shard, %error, "rows of the catalog cannot be read");
     match error {
         ReadError::NotCached | ReadError::Engine(_) | ReadError::UnknownFormat(_) => ServiceError::Unreachable,

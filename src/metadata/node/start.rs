@@ -18,7 +18,7 @@ use cairn_types::{ErrorKind, HasKind, NodeId, ShardId};
 
 use super::identity::{HostedShard, IdentityRecord, write_identity};
 use super::shard::newest_membership;
-use super::{Node, Shard, compare, feed_space, flush, lag_notes, renewals, step_down};
+use super::{Node, Shard, compare, feed_space, flush, lag_notes, renewals, step_down, trusted_time};
 use crate::learners::learners_of;
 use crate::limits::{HELLO_PAUSE, HELLO_TIMEOUT, LATE_HELLO_PAUSE, LEARNER_WAIT_MAX};
 use crate::log::GenerationRecord;
@@ -66,9 +66,11 @@ async fn try_start(node: &Arc<Node>) -> io::Result<bool> {
     tasks.spawn("digest comparison", OnExit::Report, compare::run(node.me()));
     tasks.spawn("fitness to lead", OnExit::Report, node.me().run_until_leaving(step_down::run(node.me())));
     tasks.spawn("space of feeds", OnExit::Report, node.me().run_until_leaving(feed_space::run(node.me())));
+    tasks.spawn("trusted time", OnExit::Report, node.me().run_until_leaving(trusted_time::run(node.me())));
     tasks.spawn("root duties", OnExit::Report, node.me().run_until_leaving(root::run(node.me())));
     tasks.spawn("members of shards", OnExit::Report, node.me().run_until_leaving(root::run_members(node.me())));
     let mut announcement = Announcement::new(&identity, start, &waiting);
+    announcement.call.is_rehearsal = node.settings.is_rehearsal;
     let mut asked = node.context.clock.now();
     loop {
         if !announcement.tell(node).await {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cairn_catalog::command::Command;
 use cairn_catalog::query::{Answer, Query};
-use cairn_catalog::rows::RangeRow;
+use cairn_catalog::rows::{ClockRow, RangeRow};
 use cairn_types::record::{record, record_choice};
 use cairn_types::{ClusterId, Digest128, Generation, LogIndex, NodeId, SessionId, ShardId};
 
@@ -38,6 +38,8 @@ record! {
         1 => pub answer: Answer,
         /// The last command that the answer takes into account.
         2 => pub at: LogIndex,
+        /// The leader's clock at this moment. It comes with the answers `Cluster` and `Format`, from format 3 on.
+        3 => pub clock: Option<ClockRow>,
     }
 }
 
@@ -89,6 +91,8 @@ record! {
         5 => pub renewals_at_start: u64,
         /// The sender's present count of renewals. The call is a renewal if this count is the higher one.
         6 => pub renewals: u64,
+        /// Whether the sender's directory is a copy for a rehearsal.
+        7 => pub is_rehearsal: bool,
     }
 }
 

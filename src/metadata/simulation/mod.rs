@@ -1,5 +1,6 @@
 //! Tests of the metadata layer, with simulated disks, key-value engines and network.
 
+mod clocks;
 mod clusters;
 mod deletions;
 mod directories;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::apply::context_of;
 use cairn_catalog::format::{Release, format_of};
-use cairn_catalog::keys::{ShardContext, digest_key, prefix_range, shard_ranges};
+use cairn_catalog::keys::{ShardContext, clock_key, digest_key, prefix_range, shard_ranges};
 use cairn_catalog::query::{Answer, Query};
-use cairn_catalog::rows::{DigestRow, Row};
-use cairn_catalog::state::{CatalogRead, ReadError};
+use cairn_catalog::rows::{ClockRow, DigestRow, Row};
+use cairn_catalog::state::{CatalogRead, ReadError, read_row};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite, Replace};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, Instant, watch};
@@ -199,6 +199,17 @@ impl ShardState {
         }
         let parts = self.parts.clone();
         let work = move |view: &dyn KvRead| answer_from(&Blocking(view), &parts, &query);
+        kv::read(self.parts.kv.as_ref(), work).await.map_err(|error| ReadError::Engine(error.to_string()))?
+    }
+
+    /// Returns the time that the shard has stored, if any.
+    pub(crate) async fn clock_row(&self) -> Result<Option<ClockRow>, ReadError> {
+        let key = clock_key(self.parts.shard);
+        let cached = read_row(&Cached(self.parts.kv.snapshot().as_ref()), &key);
+        if !matches!(cached, Err(ReadError::NotCached)) {
+            return cached;
+        }
+        let work = move |view: &dyn KvRead| read_row(&Blocking(view), &key);
         kv::read(self.parts.kv.as_ref(), work).await.map_err(|error| ReadError::Engine(error.to_string()))?
     }
 

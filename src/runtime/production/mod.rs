@@ -1,5 +1,6 @@
 //! The production implementations of this crate's interfaces, built on tokio, direct I/O, TCP and RocksDB.
 
+mod clock;
 mod disk;
 mod files;
 mod foreign_file;

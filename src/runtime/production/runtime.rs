@@ -7,14 +7,14 @@
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use cairn_types::{ErrorKind, HasKind, UnixMillis};
+use cairn_types::{ErrorKind, HasKind};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 
+use super::clock::SystemWall;
 use super::{RealFiles, TcpNetwork};
-use crate::clock::WallClock;
 use crate::entropy::EntropySource;
 use crate::select::select;
 use crate::tasks::{BoxFuture, ExitHook, NodeParts, OnExit, Owner};
@@ -96,16 +96,6 @@ pub async fn stop_requested() -> io::Result<()> {
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     select(terminate.recv(), interrupt.recv()).await;
     Ok(())
-}
-
-/// The system clock. A time before 1970 is treated as 1970.
-struct SystemWall;
-
-impl WallClock for SystemWall {
-    fn wall(&self) -> UnixMillis {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
-    }
 }
 
 /// The random number generator of the kernel.

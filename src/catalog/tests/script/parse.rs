@@ -229,7 +229,7 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     match words.verb {
         "update" | "append" | "rename" => edits::command(words),
         "put" | "replace" | "delete" | "create" | "part" | "complete" | "abort" => of_keys(words),
-        "init" | "node" | "node-state" | "hold" | "finish-restore" | "revoke" | "cluster-keys" | "disk"
+        "init" | "node" | "node-state" | "hold" | "finish-restore" | "revoke" | "cluster-keys" | "contest" | "disk"
         | "disk-state" | "missing" | "maps" => root::of_members(words),
         "bucket" | "document" | "bucket-state" | "finish" => root::of_buckets(words),
         "account" | "drop-account" | "user" | "drop-user" | "key" | "drop-key" | "identity" => {
@@ -240,6 +240,13 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         "expire" | "expire-upload" | "change-class" => lifecycle::command(words),
         "require" => CommandBody::RequireRelease(words.release()),
         verb if verb.starts_with("tiered-") => super::tiered::command(words),
+        "note-clock" => {
+            let row = |name| words.number(name).map(|time| ClockRow::agreeing(UnixMillis(time)));
+            NoteClock { row: row("time").unwrap(), replaces: row("replaces"), ..NoteClock::default() }.into_body()
+        }
+        "accept-clock" => {
+            AcceptClock { time: UnixMillis(words.number("time").unwrap()), ..AcceptClock::default() }.into_body()
+        }
         "raise" => CommandBody::RaiseFormat(words.release().format),
         verb if verb.starts_with("job-") => super::jobs::command(words),
         verb if verb.starts_with("iam-") => super::iam::command(words),

@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::future::Future;
 use std::net::IpAddr;
 use std::path::Path;
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use cairn_types::UnixMillis;
 use parking_lot::Mutex;
@@ -43,7 +43,7 @@ struct Node {
     world: Weak<World>,
     name: Arc<str>,
     address: IpAddr,
-    skew_ms: Arc<AtomicI64>,
+    clock: Arc<Mutex<MachineClock>>,
     state: Mutex<Process>,
     disks: Mutex<BTreeMap<String, SimDisk>>,
     engines: Mutex<BTreeMap<String, SimKv>>,
@@ -65,7 +65,7 @@ impl SimNode {
             world: Arc::downgrade(world),
             name: name.into(),
             address,
-            skew_ms: Arc::default(),
+            clock: Arc::default(),
             state: Mutex::new(process),
             disks: Mutex::default(),
             engines: Mutex::default(),
@@ -141,9 +141,21 @@ impl SimNode {
         self.0.files.names(folder.as_ref()).into_iter().flatten().flatten().collect()
     }
 
-    /// Sets how far the node's wall clock is ahead. Negative values mean that it is behind.
+    /// Sets how far the node's wall clock is ahead. Negative values mean that it is behind. The boot clock does not
+    /// follow, so the node sees a jump.
     pub fn set_clock_skew_ms(&self, skew_ms: i64) {
-        self.0.skew_ms.store(skew_ms, Ordering::Relaxed);
+        self.0.clock.lock().skew_ms = skew_ms;
+    }
+
+    /// Lets time pass at once, as in a laptop's sleep: the wall clock and the boot clock advance, and timers do not.
+    /// This is no jump. Call it for all nodes, to let days pass in a short run.
+    pub fn skip_time(&self, time: Duration) {
+        self.0.clock.lock().slept += time;
+    }
+
+    /// Sets whether the kernel calls the wall clock synchronised. At first it does not.
+    pub fn set_clock_synchronised(&self, is_synchronised: bool) {
+        self.0.clock.lock().is_synchronised = is_synchronised;
     }
 
     /// Cuts the power of the node, if it is running. All tasks vanish, peers get no more answers, and disks and
@@ -245,7 +257,7 @@ impl SimNode {
     }
 
     fn parts(&self, world: &World) -> NodeParts {
-        let wall = SimWall { log: Arc::clone(&world.log), skew_ms: Arc::clone(&self.0.skew_ms) };
+        let wall = SimWall { log: Arc::clone(&world.log), machine: Arc::clone(&self.0.clock) };
         NodeParts {
             clock: Clock::new(Arc::new(wall)),
             entropy: Entropy::new(Arc::new(SeededEntropy::new(world.random.lock().u64()))),
@@ -264,16 +276,32 @@ impl SimNode {
     }
 }
 
+/// The state of a node's clock, which outlives its processes.
+#[derive(Default)]
+struct MachineClock {
+    skew_ms: i64,
+    slept: Duration,
+    is_synchronised: bool,
+}
+
 /// The simulated wall clock: a fixed start time, plus the time since then, plus the skew of the node.
 struct SimWall {
     log: Arc<EventLog>,
-    skew_ms: Arc<AtomicI64>,
+    machine: Arc<Mutex<MachineClock>>,
 }
 
 impl WallClock for SimWall {
     fn wall(&self) -> UnixMillis {
-        let elapsed = u64::try_from(self.log.elapsed().as_millis()).unwrap_or(u64::MAX);
-        UnixMillis((EPOCH_MS + elapsed).saturating_add_signed(self.skew_ms.load(Ordering::Relaxed)))
+        let elapsed = u64::try_from(self.since_boot().as_millis()).unwrap_or(u64::MAX);
+        UnixMillis((EPOCH_MS + elapsed).saturating_add_signed(self.machine.lock().skew_ms))
+    }
+
+    fn since_boot(&self) -> Duration {
+        self.log.elapsed() + self.machine.lock().slept
+    }
+
+    fn is_synchronised(&self) -> bool {
+        self.machine.lock().is_synchronised
     }
 }
 
