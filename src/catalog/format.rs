@@ -95,6 +95,15 @@ pub const KEY_ROTATION_FORMAT: FormatNumber = FormatNumber(3);
 /// From this format on, the shards remember which versions a tier has lost.
 pub const TIER_LOSSES_FORMAT: FormatNumber = FormatNumber(3);
 
+/// From this format on, the row of an object on a tier has its size and version id, and tiers are scrubbed.
+pub const TIER_SCRUB_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, an action on a noncurrent version survives the arrival of a newer version.
+pub const BUSY_KEYS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a version whose bytes are on no archive can count as restored.
+pub const RESTORED_IN_PLACE_FORMAT: FormatNumber = FormatNumber(3);
+
 /// The first format in which an account may have a public access block.
 pub const ACCOUNT_BLOCK_FORMAT: FormatNumber = FormatNumber(3);
 
@@ -112,6 +121,9 @@ pub const LDAP_SERVERS_FORMAT: FormatNumber = FormatNumber(3);
 
 /// From this format on, the cluster remembers its doubts: the partners that a copy has used, and the trusted time.
 pub const DOUBTS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, each tier has an owner record, and a version can adopt the beginning of a tier's object.
+pub const TIER_OWNER_FORMAT: FormatNumber = FormatNumber(3);
 
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.

@@ -32,6 +32,8 @@ pub enum Fault {
     LoseWrites,
     /// Changes one bit of each new object.
     DamageWrites,
+    /// Refuses each new object, but reads and deletes.
+    Full,
 }
 
 #[derive(Clone)]
@@ -93,8 +95,19 @@ impl FakeTier {
         self.state.lock().fault = fault;
     }
 
+    /// Returns the names of all objects but the owner records.
     pub fn names(&self) -> Vec<String> {
-        self.state.lock().objects.keys().cloned().collect()
+        self.state.lock().objects.keys().filter(|name| !name.contains("/owner/")).cloned().collect()
+    }
+
+    /// Returns the names that make up the owner records.
+    pub fn owner_names(&self) -> Vec<String> {
+        self.state.lock().objects.keys().filter(|name| name.contains("/owner/")).cloned().collect()
+    }
+
+    /// Stores a small object, as another cluster or a late request would.
+    pub fn put_name(&self, name: &str) {
+        self.state.lock().objects.insert(name.to_owned(), vec![0]);
     }
 
     pub fn open_uploads(&self) -> usize {
@@ -122,6 +135,7 @@ impl FakeTier {
             let answer = match (fault, turn) {
                 (Fault::Down, _) => return Ok(()),
                 (Fault::Hang, _) => continue,
+                (Fault::Full, _) if ["PUT", "POST"].contains(&request.method.as_str()) => refusal(507, "StorageFull"),
                 (Fault::Flaky, 0) => refusal(if request.method == "POST" { 200 } else { 500 }, "InternalError"),
                 _ => self.state.lock().perform(request),
             };
@@ -176,7 +190,12 @@ impl State {
                 return document("InitiateMultipartUploadResult", &element("UploadId", &self.requests.to_string()));
             }
             _ if fields.contains_key("uploads") => return self.list_uploads(),
-            _ if fields.contains_key("list-type") => return self.list(field("prefix"), field("start-after")),
+            _ if fields.contains_key("versions") => return refusal(501, "NotImplemented"),
+            _ if fields.contains_key("lifecycle") => return refusal(404, "NoSuchLifecycleConfiguration"),
+            _ if fields.contains_key("object-lock") => return refusal(404, "ObjectLockConfigurationNotFoundError"),
+            _ if fields.contains_key("list-type") => {
+                return self.list(field("prefix"), field("start-after").max(field("continuation-token")));
+            }
             _ => return self.get(&name, field("range")),
         }
         answer(200, b"")
@@ -202,8 +221,14 @@ impl State {
 
     fn list(&self, prefix: &str, after: &str) -> Vec<u8> {
         let mut names = self.objects.keys().filter(|name| name.starts_with(prefix) && name.as_str() > after);
-        let page: String =
-            names.by_ref().take(PAGE_NAMES).map(|name| element("Contents", &element("Key", name))).collect();
+        let entry = |name: &String| {
+            let size = self.objects[name].len().to_string();
+            let fields = [("Key", name.as_str()), ("Size", &size), ("LastModified", "2020-01-01T00:00:00.000Z")];
+            element("Contents", &fields.map(|(field, text)| element(field, text)).concat())
+        };
+        let listed: Vec<_> = names.by_ref().take(PAGE_NAMES).collect();
+        let token = element("NextContinuationToken", listed.last().map_or("", |name| name.as_str()));
+        let page = listed.into_iter().map(entry).collect::<String>() + &token;
         document("ListBucketResult", &(page + &element("IsTruncated", &names.next().is_some().to_string())))
     }
 

@@ -20,8 +20,10 @@ mod store;
 mod versions;
 
 pub use error::{SourceError, TierError};
-pub use store::{ObjectLabel, Probe, Purpose, Source, Tier, TierRead, TierStore, TierStoreParts};
+pub use store::{
+    BucketReview, ObjectLabel, Ownership, Probe, Purpose, Source, Tier, TierPermit, TierRead, TierStore, TierStoreParts,
+};
 pub use versions::{
-    CheckPosition, LostObject, LostVersion, MoveError, Mover, TierCheck, TierJob, Verified, VerifyDepth, read_through,
-    usage,
+    CheckPosition, LostObject, LostVersion, MoveError, Mover, ScrubLimits, TierCheck, TierJob, Unclaimed, Verified,
+    VerifyDepth, read_through, usage,
 };

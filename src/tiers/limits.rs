@@ -17,12 +17,24 @@ pub(crate) const PROBE_STEP_MAX: Duration = Duration::from_secs(15);
 /// Age at which the object of an interrupted probe is deleted by the next probe.
 pub(crate) const PROBE_AGE_MAX_MILLIS: u64 = 3_600_000;
 
+/// Time for which one raise of the owner record covers the moves and deletes of a process. A raise costs four calls.
+pub(crate) const OWNER_BATCH: Duration = Duration::from_secs(2);
+/// Listings in one raise. It takes two, and more after a crash or if other replicators raise at the same time.
+pub(crate) const OWNER_ROUNDS_MAX: usize = 10;
+/// Replaced stamps on a tier. If the server refuses to delete them, no further stamp is written.
+pub(crate) const REPLACED_STAMPS_MAX: usize = 16;
+
 /// Reads of S3 clients in flight. Each holds a connection and about 0.5 MiB.
 pub(crate) const CLIENT_READS_MAX: usize = 128;
 /// Longest wait for one of those places.
 pub(crate) const CLIENT_QUEUE_WAIT_MAX: Duration = Duration::from_secs(1);
-/// Background calls of each kind in flight: uploads, downloads, and others.
+/// Background calls of each kind in flight: uploads, downloads, and others. Many moves raise the first two.
 pub(crate) const BACKGROUND_CALLS_MAX: usize = 16;
+/// Uploads in flight for each move that the setting `lifecycle-moves` allows, and as many downloads. Two buckets move
+/// to a class at a time.
+pub(crate) const TRANSFERS_PER_MOVE: usize = 2;
+/// Parts of one object that are sent at the same time, so that one connection does not bound a large move.
+pub(crate) const PARTS_AT_ONCE: usize = 4;
 /// Lowest bandwidth of a process in bytes per second. At this rate each upload sends a segment every 16 s, and AWS
 /// closes a connection that is idle for 20 s.
 pub const BANDWIDTH_MIN: u64 = 64 * KIB;
@@ -94,3 +106,25 @@ pub(crate) const MARKS_AT_ONCE: usize = 2 * CLIENT_READS_MAX;
 
 /// The same for the tasks that look for a mark after a successful read. A further read leaves its mark as it is.
 pub(crate) const RECHECKS_AT_ONCE: usize = 32;
+
+/// Versions of one object that a key without the right to list them deletes in one attempt.
+pub(crate) const UNLISTED_VERSIONS_MAX: usize = 8;
+
+/// Bytes that the scrub of a tier reads in a day, unless the operator says otherwise. Providers bill downloads, so the
+/// default is the same for a tier of any size.
+pub(crate) const SCRUB_BUDGET_DEFAULT: u64 = 1_024 * MIB;
+
+/// The same for an archive, whose provider usually also bills the retrieval.
+pub(crate) const ARCHIVE_SCRUB_BUDGET_DEFAULT: u64 = 128 * MIB;
+
+/// Shortest time between two rounds of the scrub, so that a small tier is not downloaded every day.
+pub(crate) const SCRUB_INTERVAL_DEFAULT_MILLIS: u64 = 30 * 86_400_000;
+
+/// Least part of the budget that one read spends. So the budget also bounds the number of requests.
+pub(crate) const SCRUB_CHARGE_MIN: u64 = 128 * KIB;
+
+/// Bytes that the scrub reads before it stores its progress.
+pub(crate) const SCRUB_BATCH_BYTES: u64 = 64 * MIB;
+
+/// Longest version id that a row keeps. This is S3's limit.
+pub(crate) const VERSION_ID_BYTES_MAX: usize = 1_024;

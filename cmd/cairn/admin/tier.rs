@@ -6,11 +6,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use cairn_admin::key::ShownSecret;
 use cairn_admin::tier::{
-    AddTier, CheckTier, ListTiers, LostOnTier, RecallTier, RemoveTier, SetTier, TierChecked, TierInfo, TierKey,
-    TierSettings,
+    AddTier, CheckTier, ListTiers, LostOnTier, RecallTier, ReclaimTier, RemoveTier, SetTier, TierChecked, TierInfo,
+    TierKey, TierReclaimed, TierSettings,
 };
 use cairn_s3::auth::SecretKey;
-use cairn_text::output::{OutputFormat, table};
+use cairn_text::output::{OutputFormat, print_text, table};
 use cairn_text::text_file;
 use cairn_types::size_text;
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -41,9 +41,13 @@ pub(super) fn command() -> Command {
         .subcommand(api_command("list", "Lists the tiers, and how much each holds"))
         .subcommand(
             about("check", "Tests a tier, and names the versions whose objects it has lost")
-                .arg(flag("read", "download and verify every byte, instead of comparing names")),
+                .arg(flag("read", "download and verify every byte, instead of comparing names and sizes")),
         )
         .subcommand(about("recall", "Begins to bring all versions back from a tier"))
+        .subcommand(
+            about("reclaim", "Takes a tier from another cluster with this id, after saying what that cluster loses")
+                .arg(flag("yes", "do not ask, for scripts")),
+        )
         .subcommand(about("remove", "Removes a tier that nothing uses"))
 }
 
@@ -58,7 +62,7 @@ fn location_arguments() -> [Arg; 2] {
     ]
 }
 
-fn setting_arguments() -> [Arg; 7] {
+fn setting_arguments() -> [Arg; 9] {
     [
         Arg::new("key-stdin")
             .long("key-stdin")
@@ -73,6 +77,14 @@ fn setting_arguments() -> [Arg; 7] {
             .value_parser(|text: &str| cairn_config::duration(text, Duration::ZERO)),
         option("bandwidth", "SIZE", "bytes per second for moves in each direction, such as 50MiB; 0 for no limit")
             .value_parser(|text: &str| cairn_config::size(text, 0, u64::MAX)),
+        option(
+            "scrub-budget",
+            "SIZE",
+            "bytes that the scrub reads in a day; 0 for none; default 1GiB, archives 128MiB",
+        )
+        .value_parser(|text: &str| cairn_config::size(text, 0, u64::MAX)),
+        option("scrub-interval", "DURATION", "the scrub reads an object at most once in this time; default 30d")
+            .value_parser(|text: &str| cairn_config::duration(text, Duration::from_secs(1))),
     ]
 }
 
@@ -81,7 +93,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         return output.print(&client.call(&ListTiers {})?, |listed| list(&listed.tiers));
     }
     let name = required(matches, "name").to_owned();
-    let one = |tier: &TierInfo| list(std::slice::from_ref(tier));
+    let one = |tier: &TierInfo| list(std::slice::from_ref(tier)) + &lines("Warning", &tier.warnings);
     match verb {
         "add" => {
             let settings = settings(matches, Some(key(matches)?))?;
@@ -98,11 +110,41 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "recall" => output.print(&client.call(&RecallTier { name })?, |tier| {
             one(tier) + "The recall is done when `cairn admin tier list` shows 0 versions.\n"
         }),
+        "reclaim" => reclaim(client, output, &name, matches),
         "remove" => {
             output.print(&client.call(&RemoveTier { name: name.clone() })?, |_| format!("tier '{name}' is removed\n"))
         }
         other => unreachable!("clap knows no admin tier {other}"),
     }
+}
+
+fn reclaim(client: &SignedClient, output: OutputFormat, name: &str, matches: &ArgMatches) -> Result<()> {
+    let found = client.call(&ReclaimTier { name: name.to_owned(), confirm: false })?;
+    let Some(contest) = &found.contest else {
+        return output.print(&found, |_| format!("tier '{name}' belongs to this cluster already\n"));
+    };
+    let losses = reclaim_losses(name, contest, &found);
+    match output {
+        OutputFormat::Text => print_text(&losses)?,
+        OutputFormat::Json => eprint!("{losses}"),
+    }
+    if !matches.get_flag("yes") {
+        super::arguments::ask_for("reclaim", "take the tier")?;
+    }
+    let reclaimed = client.call(&ReclaimTier { name: name.to_owned(), confirm: true })?.reclaimed;
+    output.print(&TierReclaimed { reclaimed, ..found }, |_| format!("tier '{name}' belongs to this cluster\n"))
+}
+
+pub(super) fn reclaim_losses(name: &str, contest: &str, found: &TierReclaimed) -> String {
+    let at_least = if found.may_be_more { "at least " } else { "" };
+    format!(
+        "Another cluster with this cluster's id has used tier '{name}': {contest}.\n\
+         After a reclaim, that cluster can only read there, and this cluster deletes every object that it does not use:\n  \
+         objects that only the other cluster knows: {at_least}{}\n  \
+         objects of versions that were deleted here: {at_least}{}\n\
+         The other cluster loses the versions in these objects. Each goes when it has been unused for {} seconds.\n",
+        found.unknown_objects, found.unused_objects, found.keep_deleted_seconds,
+    )
 }
 
 fn key(matches: &ArgMatches) -> Result<TierKey> {
@@ -133,6 +175,8 @@ fn settings(matches: &ArgMatches, key: Option<TierKey>) -> Result<TierSettings> 
         remote_class: text("remote-class"),
         keep_deleted_seconds: matches.get_one("keep-deleted").map(Duration::as_secs),
         bytes_per_second: matches.get_one("bandwidth").copied(),
+        scrub_bytes_per_day: matches.get_one("scrub-budget").copied(),
+        scrub_interval_seconds: matches.get_one("scrub-interval").map(Duration::as_secs),
     })
 }
 
@@ -142,6 +186,8 @@ fn check(client: &SignedClient, output: OutputFormat, mut request: CheckTier) ->
         let step = client.call(&request)?;
         all.checked += step.checked;
         all.lost.extend(step.lost);
+        all.faults.extend(step.faults);
+        all.warnings.extend(step.warnings);
         request.after = step.next;
         if request.after.is_none() {
             break;
@@ -149,11 +195,17 @@ fn check(client: &SignedClient, output: OutputFormat, mut request: CheckTier) ->
     }
     output.print(&all, checked)?;
     ensure!(all.lost.is_empty(), "tier '{}' has lost the objects of {} versions", request.name, all.lost.len());
+    ensure!(all.faults.is_empty(), "tier '{}' is unsafe: {}", request.name, all.faults.join("; "));
     Ok(())
+}
+
+fn lines(label: &str, sentences: &[String]) -> String {
+    sentences.iter().flat_map(|sentence| [label, ": ", sentence, ".\n"]).collect()
 }
 
 fn checked(all: &TierChecked) -> String {
     let summary = format!("Versions checked: {}. Lost: {}.\n", all.checked, all.lost.len());
+    let summary = lines("Fault", &all.faults) + &lines("Warning", &all.warnings) + &summary;
     let row =
         |lost: &LostOnTier| [&lost.bucket, &lost.key, &lost.version, &lost.problem, &lost.object].map(String::clone);
     let rows: Vec<_> = all.lost.iter().map(row).collect();
@@ -177,8 +229,25 @@ fn list(tiers: &[TierInfo]) -> String {
             },
             format!("{}/{}", tier.url, tier.bucket),
             tier.lost.to_string(),
+            scrub(tier),
         ]
     };
-    let titles = ["NAME", "STATE", "ARCHIVE", "CLASSES", "VERSIONS", "SIZE", "UNUSED", "BANDWIDTH", "BUCKET", "LOST"];
+    let titles =
+        ["NAME", "STATE", "ARCHIVE", "CLASSES", "VERSIONS", "SIZE", "UNUSED", "BANDWIDTH", "BUCKET", "LOST", "SCRUB"];
     table(titles, &tiers.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Shows the budget, and how far the round is.
+fn scrub(tier: &TierInfo) -> String {
+    let Some(scrub) = tier.scrub.as_ref().filter(|scrub| scrub.bytes_per_day > 0) else { return "off".to_owned() };
+    let budget = format!("{}/day", cairn_config::size_text(scrub.bytes_per_day));
+    match scrub.round_bytes {
+        Some(passed) => {
+            let percent = (passed.saturating_mul(100) / tier.bytes.max(1)).min(99);
+            let days = tier.bytes.saturating_sub(passed).div_ceil(scrub.bytes_per_day);
+            format!("{budget}, {percent}%, {days}d left")
+        }
+        None if scrub.round_ended_millis.is_some() => format!("{budget}, done"),
+        None => budget,
+    }
 }

@@ -5,20 +5,24 @@
 //! interrupted, the tier stays closed and readable.
 
 mod check;
+mod reclaim;
 mod settings;
 
 use cairn_catalog::command::{AdvanceTierObject, DeleteTier, PutTier, TierStep};
-use cairn_catalog::format::LIFECYCLE_FORMAT;
+use cairn_catalog::format::{LIFECYCLE_FORMAT, TIER_SCRUB_FORMAT};
 use cairn_catalog::limits::TIERS_MAX;
 use cairn_catalog::query::{GetTiers, ListTierObjects};
 use cairn_catalog::rows::{TierList, TierObjectState, TierRow, TierState};
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::admin::{AdminError, Administrator, Done, Entity, Perform};
 use cairn_runtime::boxed;
+use cairn_tiers::ScrubLimits;
+use cairn_types::ShardId;
 use serde::{Deserialize, Serialize};
 
 pub use self::check::{CheckTier, LostOnTier, TierChecked};
-use self::check::{mark_losses, probed, require_objects, require_readable};
+use self::check::{mark_losses, probed, require_fit_bucket, require_objects, require_readable};
+pub use self::reclaim::{ReclaimTier, TierReclaimed};
 pub use self::settings::{TierKey, TierSettings};
 pub(crate) use self::settings::{is_word, origin};
 use super::redundancy::deadline;
@@ -51,6 +55,23 @@ pub struct TierInfo {
     /// Those of `versions` whose objects were found missing or damaged. Always 0 before format 3.
     #[serde(default)]
     pub lost: u64,
+    /// Absent before format 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scrub: Option<TierScrubInfo>,
+    /// Doubts about the settings of the bucket. Only `add` and `set` read those settings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct TierScrubInfo {
+    /// 0 for no scrub.
+    pub bytes_per_day: u64,
+    pub interval_seconds: u64,
+    /// Bytes that the present round has passed; `None` between two rounds.
+    pub round_bytes: Option<u64>,
+    /// The end of the last whole round, in milliseconds since 1970.
+    pub round_ended_millis: Option<u64>,
 }
 
 /// Needs the settings `url`, `bucket` and `key`. Tries a write, a read and a delete first.
@@ -88,9 +109,12 @@ impl Perform for AddTier {
             keep_deleted_millis: KEEP_DELETED_DEFAULT_MILLIS,
             ..TierRow::default()
         };
-        let row = probed(by, self.settings.applied_to(defaults, by.model.tier_store())?).await?;
+        self.settings.require_format(by).await?;
+        let row = self.settings.applied_to(defaults, by.model.tier_store())?;
+        let warnings = require_fit_bucket(by, &row).await?;
+        let row = probed(by, row).await?;
         Edit { by, list_version: list.version, row: row.clone() }.store(row.clone()).await?;
-        describe(by, row).await
+        Ok(TierInfo { warnings, ..describe(by, row).await? })
     }
 }
 
@@ -144,11 +168,23 @@ impl Perform for SetTier {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TierInfo, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
+        self.settings.require_format(by).await?;
         let mut row = self.settings.applied_to(edit.row.clone(), by.model.tier_store())?;
         row.state = self.open.map_or(row.state, |open| if open { TierState::Open } else { TierState::Closed });
-        // These two settings and the state can also be changed while the server is down.
-        let TierRow { keep_deleted_millis, bandwidth, state, .. } = row;
-        if row != (TierRow { keep_deleted_millis, bandwidth, state, ..edit.row.clone() }) {
+        let is_same_address = row.has_address_of(&edit.row);
+        let warnings = if is_same_address { Vec::new() } else { require_fit_bucket(by, &row).await? };
+        // These settings and the state can also be changed while the server is down.
+        let TierRow { keep_deleted_millis, bandwidth, scrub_budget, scrub_interval_millis, state, .. } = row;
+        if row
+            != (TierRow {
+                keep_deleted_millis,
+                bandwidth,
+                scrub_budget,
+                scrub_interval_millis,
+                state,
+                ..edit.row.clone()
+            })
+        {
             // A server that is full or read-only must still get a new key, or its objects could not be recalled.
             if state != TierState::Open && row.endpoint == edit.row.endpoint && row.bucket == edit.row.bucket {
                 require_readable(by, &row).await?;
@@ -158,9 +194,10 @@ impl Perform for SetTier {
         }
         let is_moved = !row.has_location_of(&edit.row);
         if is_moved {
+            let former = edit.row.clone();
             edit.close_if(async {
                 abandon_moves(by, &row.name).await?;
-                require_objects(by, &row, self.lose).await
+                require_objects(by, &row, former, self.lose).await
             })
             .await?;
         }
@@ -169,7 +206,7 @@ impl Perform for SetTier {
             let marked = Box::pin(mark_losses(by, edit.row.clone())).await;
             marked.map_err(|error| error.after(format!("{} has its new location", about(&self.name))))?;
         }
-        describe(by, edit.row).await
+        Ok(TierInfo { warnings, ..describe(by, edit.row).await? })
     }
 }
 
@@ -212,7 +249,7 @@ impl Perform for RemoveTier {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
-        if by.model.metadata().has_unfinished_restore(deadline(by)).await? {
+        if by.model.metadata().doubts(deadline(by)).await?.has_unfinished_restore {
             return Err(AdminError::Refused(format!(
                 "tier '{}' may hold versions that moved after the backup: run `cairn admin metadata \
                  finish-restore` first",
@@ -222,6 +259,7 @@ impl Perform for RemoveTier {
         // The first check keeps a mistaken command from disturbing the moves.
         require_unused(by, edit.row.clone()).await?;
         edit.close_if(require_unused(by, edit.row.clone())).await?;
+        Box::pin(reclaim::give_up(by, &edit)).await?;
         let delete = DeleteTier { list_version: edit.list_version, name: self.name.clone(), ..DeleteTier::default() };
         by.submit(delete).await.map_err(|error| AdminError::of(error, Entity::Tier(self.name)))?;
         Ok(Done {})
@@ -314,6 +352,7 @@ async fn describe(by: &Administrator, row: TierRow) -> Result<TierInfo, AdminErr
         TierState::Recalling => "recalling",
         TierState::Closed => "closed",
     };
+    let scrub = describe_scrub(by, &row).await?;
     Ok(TierInfo {
         name: row.name,
         state: state.to_owned(),
@@ -332,7 +371,23 @@ async fn describe(by: &Administrator, row: TierRow) -> Result<TierInfo, AdminErr
         moving: counts.intents,
         unused: counts.garbage,
         lost: counts.lost,
+        scrub,
+        warnings: Vec::new(),
     })
+}
+
+async fn describe_scrub(by: &Administrator, row: &TierRow) -> Result<Option<TierScrubInfo>, AdminError> {
+    if by.model.metadata().format(ShardId::ROOT, deadline(by)).await?.format < TIER_SCRUB_FORMAT {
+        return Ok(None);
+    }
+    let limits = ScrubLimits::of(row);
+    let scrub = by.ask(GetTiers).await?.scrub_of(&row.name).cloned().unwrap_or_default();
+    Ok(Some(TierScrubInfo {
+        bytes_per_day: limits.budget,
+        interval_seconds: limits.interval_millis / 1_000,
+        round_bytes: scrub.next.map(|_| scrub.round_bytes),
+        round_ended_millis: scrub.round_ended.map(|ended| ended.0),
+    }))
 }
 
 async fn read_list(by: &Administrator) -> Result<TierList, AdminError> {

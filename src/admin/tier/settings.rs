@@ -1,8 +1,9 @@
 //! The settings of a tier, as an administrator gives them.
 
+use cairn_catalog::format::TIER_SCRUB_FORMAT;
 use cairn_catalog::limits::TIER_ROW_BYTES_MAX;
 use cairn_catalog::rows::TierRow;
-use cairn_model::admin::AdminError;
+use cairn_model::admin::{AdminError, Administrator};
 use cairn_tiers::TierStore;
 use cairn_tiers::limits::BANDWIDTH_MIN;
 use cairn_types::record::Record;
@@ -31,6 +32,12 @@ pub struct TierSettings {
     pub keep_deleted_seconds: Option<u64>,
     /// Bound for the transfers of all replicators together, in each direction; 0 for none.
     pub bytes_per_second: Option<u64>,
+    /// Bytes that the scrub may read in a day; 0 for no scrub. The default is 1 GiB, and 128 MiB for an archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scrub_bytes_per_day: Option<u64>,
+    /// The scrub reads an object at most once in this time. The default is 30 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scrub_interval_seconds: Option<u64>,
 }
 
 /// A key pair for the server of a tier or a remote.
@@ -42,6 +49,14 @@ pub struct TierKey {
 }
 
 impl TierSettings {
+    /// Fails if the cluster cannot store these settings yet.
+    pub(super) async fn require_format(&self, by: &Administrator) -> Result<(), AdminError> {
+        if self.scrub_bytes_per_day.is_none() && self.scrub_interval_seconds.is_none() {
+            return Ok(());
+        }
+        by.require_format(TIER_SCRUB_FORMAT, "scrubs of tiers").await
+    }
+
     /// Returns `row` with these settings, if the result is valid.
     pub(super) fn applied_to(self, row: TierRow, store: &TierStore) -> Result<TierRow, AdminError> {
         let mut row = TierRow {
@@ -53,6 +68,11 @@ impl TierSettings {
             remote_class: self.remote_class.unwrap_or(row.remote_class),
             keep_deleted_millis: self.keep_deleted_seconds.map_or(row.keep_deleted_millis, |s| s.saturating_mul(1_000)),
             bandwidth: self.bytes_per_second.unwrap_or(row.bandwidth),
+            scrub_budget: self.scrub_bytes_per_day.or(row.scrub_budget),
+            scrub_interval_millis: self
+                .scrub_interval_seconds
+                .map(|s| s.saturating_mul(1_000))
+                .or(row.scrub_interval_millis),
             ..row
         };
         if let Some(key) = self.key {
@@ -84,6 +104,10 @@ fn fault(row: &TierRow) -> Option<&'static str> {
         (
             row.bandwidth == 0 || row.bandwidth >= BANDWIDTH_MIN,
             "the bandwidth must be at least 64KiB, or 0 for no limit",
+        ),
+        (
+            row.scrub_interval_millis != Some(0),
+            "the scrub's interval must be at least 1s; a budget of 0 stops the scrub",
         ),
         (row.encode().len() <= TIER_ROW_BYTES_MAX, "the settings exceed 16 KiB: give only this server's authority"),
     ];

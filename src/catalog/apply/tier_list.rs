@@ -5,11 +5,11 @@ use cairn_types::record::Record;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::identity::check_name;
-use crate::command::{DeleteTier, PutTier};
+use crate::command::{DeleteTier, NoteTierScrub, PutTier, StampTier};
 use crate::keys::tiers_key;
-use crate::limits::{TIER_ROW_BYTES_MAX, TIERS_MAX};
+use crate::limits::{TIER_ROW_BYTES_MAX, TIER_STAMPS_MAX, TIERS_MAX};
 use crate::reply::Refusal;
-use crate::rows::{TierList, TierState};
+use crate::rows::{TierList, TierStamp, TierState};
 use crate::state::CatalogRead;
 
 pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutTier) -> Result<u64, Halt> {
@@ -32,6 +32,40 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteT
         return refuse(Refusal::EntityInUse);
     }
     list.tiers.retain(|tier| tier.name != command.name);
+    list.scrubs.retain(|scrub| scrub.tier != command.name);
+    draft.put(tiers_key(), &list);
+    Ok(())
+}
+
+pub(super) fn note_scrub<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteTierScrub) -> Result<(), Halt> {
+    let mut list: TierList = draft.get(&tiers_key())?.unwrap_or_default();
+    if list.find(&command.scrub.tier).is_none() {
+        return refuse(Refusal::NoSuchEntity);
+    }
+    if command.scrub.encode().len() > TIER_ROW_BYTES_MAX {
+        return refuse(Refusal::OutOfBounds);
+    }
+    list.scrubs.retain(|scrub| scrub.tier != command.scrub.tier);
+    list.scrubs.push(command.scrub.clone());
+    draft.put(tiers_key(), &list);
+    Ok(())
+}
+
+pub(super) fn stamp<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &StampTier) -> Result<(), Halt> {
+    let mut list: TierList = draft.get(&tiers_key())?.unwrap_or_default();
+    if list.find(&command.name).is_none() {
+        return refuse(Refusal::NoSuchEntity);
+    }
+    if ![command.before, Some(command.after)].contains(&list.stamp_of(&command.name)) {
+        return refuse(Refusal::SourceChanged);
+    }
+    list.stamps.retain(|entry| entry.tier != command.name);
+    if list.stamps.len() >= TIER_STAMPS_MAX
+        && let Some(removed) = list.stamps.iter().position(|entry| list.find(&entry.tier).is_none())
+    {
+        list.stamps.remove(removed);
+    }
+    list.stamps.push(TierStamp { tier: command.name.clone(), stamp: command.after, ..TierStamp::default() });
     draft.put(tiers_key(), &list);
     Ok(())
 }

@@ -5,7 +5,7 @@ use cairn_types::s3::StorageClass;
 use cairn_types::{LogIndex, TierObjectId, VersionOrder};
 
 use super::{Body, Decision, KeyScope};
-use crate::rows::{BodyPlace, TierLossKind, TierObject};
+use crate::rows::{BodyPlace, TierLossKind, TierObject, TierUpload};
 
 record! {
     /// Notes the intent to upload an object, so that the object is deleted if the move never ends.
@@ -24,6 +24,8 @@ record! {
         3 => pub class: StorageClass,
         /// The body that the object replaces. The shard refuses if the version has another body by now.
         4 => pub from: BodyPlace,
+        /// Ignored before format 3.
+        5 => pub upload: Option<TierUpload>,
     }
 }
 
@@ -41,6 +43,8 @@ record! {
         1 => pub scope: KeyScope,
         2 => pub order: VersionOrder,
         3 => pub switch: TierSwitch,
+        /// Whether the version's bytes are only the beginning of the object. Needs format 3.
+        4 => pub is_beginning: bool,
     }
 }
 
@@ -125,5 +129,13 @@ record! {
         2 => pub order: VersionOrder,
         /// If true, a copy that is still wanted is freed too, and is then made again.
         3 => pub again: bool,
+    }
+}
+
+record! {
+    /// Ends a restore whose object is marked as lost, and frees the parts that have come back.
+    pub struct EndLostRestore {
+        1 => pub scope: KeyScope,
+        2 => pub order: VersionOrder,
     }
 }

@@ -95,6 +95,8 @@ record_enum! {
         3 => Extended,
         /// The bytes are not on an archive tier.
         4 => NotArchived,
+        /// The tier has lost the bytes, so no restore has begun.
+        5 => Lost,
     }
 }
 

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cairn_types::record::{record, record_enum};
+use cairn_types::{TierObjectId, UnixMillis};
 
 record_enum! {
     /// Decides whether versions move to a tier. A tier can be read in every state.
@@ -40,6 +41,10 @@ record! {
         12 => pub keep_deleted_millis: u64,
         /// Bytes per second for background transfers in each direction; 0 for no limit.
         13 => pub bandwidth: u64,
+        /// Bytes that the scrub may read in a day; 0 for no scrub. Absent for the default.
+        16 => pub scrub_budget: Option<u64>,
+        /// Shortest time between the beginnings of two rounds of the scrub. Absent for the default.
+        17 => pub scrub_interval_millis: Option<u64>,
     }
 }
 
@@ -47,8 +52,56 @@ impl TierRow {
     /// Returns whether both rows surely name the same bucket. With another access key, a name can mean the bucket of
     /// another account.
     pub fn has_location_of(&self, other: &Self) -> bool {
-        (&self.endpoint, &self.bucket, self.virtual_hosted, &self.access_key)
-            == (&other.endpoint, &other.bucket, other.virtual_hosted, &other.access_key)
+        self.has_address_of(other) && self.access_key == other.access_key
+    }
+
+    /// Returns whether both rows ask the same server for the same name.
+    pub fn has_address_of(&self, other: &Self) -> bool {
+        self.endpoint == other.endpoint && self.bucket == other.bucket && self.virtual_hosted == other.virtual_hosted
+    }
+}
+
+record! {
+    /// The progress of a tier's scrub. A *round* reads the objects in the order of their ids.
+    #[derive(Eq)]
+    pub struct TierScrub {
+        1 => pub tier: String,
+        /// The beginning of the present round, or of the last one if that has ended.
+        2 => pub round_began: UnixMillis,
+        /// The end of the last whole round.
+        3 => pub round_ended: Option<UnixMillis>,
+        /// The round goes on at this id. Absent between two rounds.
+        4 => pub next: Option<TierObjectId>,
+        /// Bytes of the object `next` that the round has passed.
+        5 => pub offset: u64,
+        /// Bytes of all objects that the round has passed.
+        6 => pub round_bytes: u64,
+        /// The beginning of the 24 hours for which `day_bytes` counts.
+        7 => pub day_began: UnixMillis,
+        /// The part of the budget that is spent.
+        8 => pub day_bytes: u64,
+    }
+}
+
+record! {
+    /// A value of a tier's owner record.
+    #[derive(Copy, Eq)]
+    pub struct OwnerStamp without unknown {
+        /// Rises when an operator reclaims the tier.
+        1 => pub term: u64,
+        /// Rises before each batch of moves or deletes.
+        2 => pub counter: u64,
+        /// Random, because a cluster and its copy count on from the same number.
+        3 => pub nonce: u64,
+    }
+}
+
+record! {
+    /// The newest stamp that the cluster has drawn for a tier. It is stored here before it is written to the tier.
+    #[derive(Eq)]
+    pub struct TierStamp {
+        1 => pub tier: String,
+        2 => pub stamp: OwnerStamp,
     }
 }
 
@@ -60,10 +113,22 @@ record! {
         1 => pub version: u64,
         /// In the order of their names.
         2 => pub tiers: Vec<TierRow>,
+        /// The last changed comes last. A stamp outlives its tier, whose name may be added again. Needs format 3.
+        3 => pub stamps: Vec<TierStamp>,
+        /// At most one for each tier. Progress does not count as a change of the list.
+        5 => pub scrubs: Vec<TierScrub>,
     }
 }
 
 impl TierList {
+    pub fn stamp_of(&self, name: &str) -> Option<OwnerStamp> {
+        self.stamps.iter().find(|entry| entry.tier == name).map(|entry| entry.stamp)
+    }
+
+    pub fn scrub_of(&self, name: &str) -> Option<&TierScrub> {
+        self.scrubs.iter().find(|scrub| scrub.tier == name)
+    }
+
     pub fn find(&self, name: &str) -> Option<&TierRow> {
         self.tiers.iter().find(|tier| tier.name == name)
     }

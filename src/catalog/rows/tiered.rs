@@ -40,6 +40,9 @@ record! {
         9 => pub offset: u64,
         /// Whether the temporary copy ends right after `keep_millis`, instead of at the following midnight.
         10 => pub ends_exactly: bool,
+        /// Stored length of a body that is only the beginning of the object. The rest was appended after the backup
+        /// from which the metadata was restored. Needs format 3.
+        15 => pub beginning: Option<u64>,
     }
 }
 
@@ -95,6 +98,17 @@ record! {
 }
 
 record! {
+    /// An object as the tier's server has stored it.
+    #[derive(Eq)]
+    pub struct TierUpload {
+        /// Size in bytes, with the encryption and the label.
+        1 => pub size: u64,
+        /// The server's version id, or Google's generation. Empty if the server gave none.
+        2 => pub version_id: String,
+    }
+}
+
+record! {
     /// A shard's record of an object on a tier. The row is written before the upload, and removed after the deletion.
     #[derive(Eq)]
     pub struct TierObjectRow {
@@ -110,6 +124,8 @@ record! {
         7 => pub session: SessionId,
         /// Set only while a version uses the object, and never before format 3.
         8 => pub loss: Option<TierLoss>,
+        /// Set when a version begins to use the object, and never before format 3.
+        9 => pub upload: Option<TierUpload>,
     }
 }
 

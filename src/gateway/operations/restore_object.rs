@@ -3,16 +3,19 @@
 use std::time::Duration;
 
 use cairn_catalog::reply::Restoring;
+use cairn_catalog::rows::VersionRow;
 use cairn_objects::KeepCopy;
 use cairn_policy::Action;
 use cairn_s3::limits::REPEATED_RESTORE_DAYS_MAX;
 use cairn_s3::operation::{RestoreObject, RestoreObjectOutput};
 use cairn_s3::restore::{RestoreRequest, not_archived};
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::s3::StorageClass;
 
 use super::Serve;
 use crate::access::{AdmittedReply, AuthorisedBucket, DecidedWhenFound, Right, ServedIn, WhenFound, retry_on_change};
-use crate::request::{Body, ConditionSource, Exchange};
+use crate::request::{Body, ConditionSource, Exchange, catalog_failed};
+use crate::steps::bucket_configuration::default_class::is_on_archive;
 use crate::steps::format::require_lifecycle_format;
 
 impl Serve for RestoreObject {
@@ -50,14 +53,33 @@ impl Serve for RestoreObject {
             let error = S3Error::with_message(S3ErrorCode::InvalidObjectState, message);
             return Err(error.in_oss(S3ErrorCode::OperationNotSupported));
         }
+        if !can_be_restored(exchange, version).await? {
+            return Err(not_archived(version.meta.class));
+        }
         let has_started =
             match retry_on_change!(bucket, |view| bucket.objects().restore(&view, key, version.order, keep))? {
                 Restoring::Started => true,
                 Restoring::Extended => false,
                 Restoring::InProgress => return Err(S3ErrorCode::RestoreAlreadyInProgress.into()),
+                Restoring::Lost => {
+                    let message = "The archive has lost the bytes of this version. Tell the administrator.";
+                    return Err(S3Error::with_message(S3ErrorCode::InternalError, message));
+                }
                 Restoring::NotArchived if self.accepts_unmoved(version.meta.class) => false,
                 Restoring::NotArchived => return Err(not_archived(version.meta.class)),
             };
         Ok(found.reply(RestoreObjectOutput { has_started, version_id: bucket.shown_id(version.id()) }))
     }
+}
+
+/// Returns whether a client may take the version for archived. Clients see the class, and cannot know that the bytes
+/// are too small for a tier, or have not moved yet.
+async fn can_be_restored(exchange: &Exchange, version: &VersionRow) -> Result<bool, S3Error> {
+    let class = version.meta.class;
+    if matches!(class, StorageClass::Glacier | StorageClass::DeepArchive)
+        || version.body.tier().is_some_and(|place| place.archive)
+    {
+        return Ok(true);
+    }
+    is_on_archive(exchange, class).await.map_err(|error| catalog_failed(&error))
 }

@@ -242,6 +242,7 @@ pub(super) const SECTIONS: &[Section] = &[
         metrics: &[
             counter("cairn_tier_sent_bytes_total", &[], "Bytes that were uploaded to tiers."),
             counter("cairn_tier_received_bytes_total", &[], "Bytes that were read from tiers."),
+            counter("cairn_tier_scrubbed_bytes_total", &[], "Bytes on tiers that the scrub has read and found whole."),
             counter("cairn_tier_failed_calls_total", &[], "Calls that a tier has refused or left unanswered."),
             counter("cairn_tier_lost_objects_total", &[], "Reads and checks that found an object missing or damaged."),
             gauge(

@@ -4,12 +4,14 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cairn_encryption::SEGMENT_BYTES;
+use cairn_metadata::OutsidePermit;
 use cairn_runtime::boxed;
 use cairn_types::TierObjectId;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 
 use super::bucket::Server;
+use super::owner::TierPermit;
 use super::tier::Tier;
 use crate::error::TierError;
 use crate::limits::{PROBE_AGE_MAX_MILLIS, PROBE_STEP_MAX};
@@ -21,13 +23,14 @@ const LENGTH: u64 = SEGMENT_BYTES + 1;
 pub struct Probe {
     tier: Tier,
     id: TierObjectId,
+    permit: TierPermit,
 }
 
 impl Probe {
-    pub(super) fn new(mut tier: Tier, id: TierObjectId) -> Self {
+    pub(super) fn new(permit: OutsidePermit, mut tier: Tier, id: TierObjectId) -> Self {
         // Test objects have their own folder, so that nothing mistakes them for versions.
         tier.folder.insert_str(tier.folder.len() - 1, ".probe");
-        Self { tier, id }
+        Self { tier, id, permit: TierPermit::for_probe(permit) }
     }
 
     pub fn object_name(&self) -> String {
@@ -45,11 +48,11 @@ impl Probe {
         // List first. A server may refuse an upload by closing the connection, and its reason is then lost.
         for old in self.step("list", Box::pin(self.tier.list(None))).await? {
             if old.created().0.saturating_add(PROBE_AGE_MAX_MILLIS) < self.id.created().0 {
-                self.step("delete from", Box::pin(self.tier.delete(old))).await?;
+                self.step("delete from", Box::pin(self.tier.delete(&self.permit, old))).await?;
             }
         }
         let zeros = |range: Range<u64>| stream::iter([Ok(Bytes::from(vec![0; range.count()]))]).boxed();
-        self.step("write to", Box::pin(self.tier.upload(self.id, b"", LENGTH, &zeros))).await
+        self.step("write to", Box::pin(self.tier.upload(&self.permit, self.id, b"", LENGTH, &zeros))).await.map(drop)
     }
 
     /// Reads the object, deletes it, and checks that it is gone.
@@ -58,7 +61,7 @@ impl Probe {
         let read =
             self.step("read from", Box::pin(self.tier.authenticate(self.id, LENGTH, SEGMENT_BYTES..LENGTH))).await;
         let delete = async {
-            self.tier.delete(self.id).await?;
+            self.tier.delete(&self.permit, self.id).await?;
             match self.tier.label(self.id).await {
                 Err(TierError::Missing { .. }) => Ok(()),
                 Err(error) => Err(error),

@@ -77,6 +77,11 @@ impl Tier {
         Ok(())
     }
 
+    /// Reads the label and the last segment. That finds a missing object, and any bytes that were cut out or added.
+    pub(crate) async fn check_end(&self, id: TierObjectId, length: u64) -> Result<(), TierError> {
+        self.authenticate(id, length, length.saturating_sub(1)..length).await
+    }
+
     async fn begin_for_client(&self, read: &TierRead) -> Result<Download, TierError> {
         let (clock, breaker) = (&self.parts.context.clock, &self.gates.breaker);
         let hangs = || self.unavailable(&format!("{} does not answer", self.row().endpoint));

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cairn_catalog::rows::TierUpload;
 use cairn_encryption::{BodyCipher, SEGMENT_BYTES, Sealer, Span};
 use cairn_remotes::{CallError, Payload};
 use cairn_runtime::boxed;
@@ -12,10 +13,11 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 
 use super::bucket::Server;
+use super::owner::TierPermit;
 use super::sealed::Seal;
 use super::tier::Tier;
 use crate::error::{SourceError, TierError};
-use crate::limits::{PART_SEGMENTS_MIN, PARTS_MAX};
+use crate::limits::{PART_SEGMENTS_MIN, PARTS_AT_ONCE, PARTS_MAX, VERSION_ID_BYTES_MAX};
 
 type Pieces = BoxStream<'static, Result<Bytes, SourceError>>;
 
@@ -38,12 +40,12 @@ impl Tier {
     #[boxed]
     pub async fn upload(
         &self,
+        permit: &TierPermit,
         id: TierObjectId,
         label: &[u8],
         length: u64,
         source: &Source<'_>,
-    ) -> Result<(), TierError> {
-        let _place = self.gates.uploads.take().await;
+    ) -> Result<TierUpload, TierError> {
         let keys = self.parts.key.keys();
         let seal = Seal { key: &keys.present, id };
         let trailer = seal.trailer(length, label, self.parts.context.entropy.bytes());
@@ -51,28 +53,47 @@ impl Tier {
         let object = SealedObject { cipher: seal.cipher(), source, length, trailer };
         let (server, name, parts) = (self.server()?, self.object_name(id), object.parts());
         let sent = if let [whole] = &parts[..] {
+            let _place = self.gates.uploads.take().await;
             let open = || self.paced(object.open(whole.clone()));
-            server.put(&name, Payload::Stream { length: whole.end, open: &open }, &self.row().remote_class).await
+            server
+                .put(
+                    permit.outside(),
+                    &name,
+                    Payload::Stream { length: whole.end, open: &open },
+                    &self.row().remote_class,
+                )
+                .await
         } else {
-            let sent = self.send_parts(server, &name, &object).await;
+            let sent = self.send_parts(permit, server, &name, &object).await;
             // Also after a success: a repeated first call may have begun a second upload. `delete` tries this again.
-            if let Err(error) = server.abort_uploads(&name).await {
+            if let Err(error) = server.abort_uploads(permit.outside(), &name).await {
                 tracing::debug!(%error, name, "unfinished uploads may be left on the tier");
             }
             sent
         };
-        sent.map_err(|error| self.failed(error))
+        let version_id = sent.map_err(|error| self.failed(error))?;
+        let version_id = if version_id.len() <= VERSION_ID_BYTES_MAX { version_id } else { String::new() };
+        Ok(TierUpload { size: parts.last().map_or(0, |part| part.end), version_id, ..TierUpload::default() })
     }
 
-    async fn send_parts(&self, server: &Server, name: &str, object: &SealedObject<'_>) -> Result<(), CallError> {
-        let (upload, mut etags) = (server.begin(name, &self.row().remote_class).await?, Vec::new());
-        for part in object.parts() {
+    async fn send_parts(
+        &self,
+        permit: &TierPermit,
+        server: &Server,
+        name: &str,
+        object: &SealedObject<'_>,
+    ) -> Result<String, CallError> {
+        let upload = &server.begin(permit.outside(), name, &self.row().remote_class).await?;
+        let send = |number: u64, part: Range<u64>| async move {
+            let _place = self.gates.uploads.take().await;
             let open = || self.paced(object.open(part.clone()));
             let body = Payload::Stream { length: part.end - part.start, open: &open };
-            let call = upload.part(etags.len() as u64 + 1).body(body);
-            etags.push(upload.put_part(&call).await?);
-        }
-        server.complete(name, &upload, &etags).await
+            let call = upload.part(permit.outside(), number).body(body);
+            upload.put_part(&call).await
+        };
+        let sending = stream::iter((1..).zip(object.parts())).map(|(number, part)| send(number, part));
+        let etags: Vec<_> = sending.buffered(PARTS_AT_ONCE).try_collect().await?;
+        server.complete(permit.outside(), name, upload, &etags).await
     }
 
     fn paced(&self, pieces: Pieces) -> Pieces {

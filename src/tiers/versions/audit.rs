@@ -8,14 +8,17 @@
 //! looks like an orphan. An object without a record is touched only
 //! if its label opens with this cluster's key.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cairn_catalog::command::{AdoptTierObject, TierStep, TierSwitch};
+use cairn_catalog::format::TIER_SCRUB_FORMAT;
 use cairn_catalog::limits::ENTRIES_PER_QUERY_MAX;
 use cairn_catalog::query::{FindBucket, GetShard, ListTierObjects, LookupTarget};
-use cairn_catalog::rows::{TierLossKind, TierObject, TierObjectRow, TierObjectState, TierState, VersionRow};
-use cairn_metadata::Route;
+use cairn_catalog::rows::{
+    TierLossKind, TierObject, TierObjectRow, TierObjectState, TierState, TierUpload, VersionRow,
+};
+use cairn_metadata::{Partner, Route};
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use cairn_types::{BucketId, ErrorKind, HasKind, ObjectKey, SessionId, TierObjectId, VersionId};
@@ -66,7 +69,10 @@ impl fmt::Display for LostVersion {
 
 /// A range of ids, as the tier and the shards see it.
 pub(super) struct Page {
+    /// The objects that a read finds.
     pub(super) listed: BTreeSet<TierObjectId>,
+    /// The sizes of these objects. An id without a size has only old versions or delete markers.
+    sizes: BTreeMap<TierObjectId, Option<u64>>,
     pub(super) rows: Vec<TierObjectRow>,
     /// The last id of the range; `None` for the last range.
     pub(super) end: Option<TierObjectId>,
@@ -105,12 +111,35 @@ impl TierWork<'_> {
                 losses.first.get_or_insert_with(|| version.to_string());
             }
             self.recheck_returned(&tier, &page).await?;
+            failures.note(self.keep_hidden(&tier, &page).await);
             self.pass.count("objects compared", page.listed.len() as u64);
             after = page.end;
             if after.is_none() {
                 return failures.into_result();
             }
         }
+    }
+
+    /// Makes garbage of the old versions and delete markers that have no row. A DELETE has named them before, so they
+    /// need no label as proof, and any shard can keep their rows.
+    async fn keep_hidden(&self, tier: &Tier, page: &Page) -> Result<(), MoveError> {
+        let mover = self.mover;
+        let known: BTreeSet<_> = page.rows.iter().map(|row| row.object.id).collect();
+        let hidden = page.sizes.keys().filter(|id| !page.listed.contains(id) && !known.contains(id));
+        let hidden: Vec<_> = hidden.copied().collect();
+        let partner = Partner::Tier(self.tier.to_owned());
+        if hidden.is_empty()
+            || tier.row().state == TierState::Closed
+            || mover.metadata().doubts(mover.deadline()).await?.about(&partner).is_some()
+        {
+            return Ok(());
+        }
+        let Some(shard) = mover.shards().await?.first().copied() else { return Ok(()) };
+        for id in hidden {
+            let object = TierObject { tier: self.tier.to_owned(), id, length: 0 };
+            mover.advance(Route::Shard(shard), &object, TierStep::Keep).await?;
+        }
+        Ok(())
     }
 
     /// Reads the objects that were missing and are listed again. Each loses its mark, or is marked as damaged.
@@ -161,9 +190,15 @@ impl Mover {
     }
 
     pub(super) async fn page(&self, tier: &Tier, after: Option<TierObjectId>) -> Result<Page, MoveError> {
-        let listed: BTreeSet<_> = tier.list(after).await?.into_iter().collect();
-        let mut page =
-            Page { end: listed.last().copied(), listed, rows: Vec::new(), is_frozen: self.is_frozen().await? };
+        let sizes = tier.list_sizes(after).await?;
+        let listed = sizes.iter().filter(|(_, size)| size.is_some()).map(|(id, _)| *id).collect();
+        let mut page = Page {
+            end: sizes.keys().last().copied(),
+            listed,
+            sizes,
+            rows: Vec::new(),
+            is_frozen: self.is_frozen().await?,
+        };
         // An old map could lack a shard, whose objects would then look like orphans.
         for shard in &self.metadata().refresh_shard_map(self.deadline()).await?.shards {
             let (tier, after, max) = (tier.row().name.clone(), after.unwrap_or_default(), ENTRIES_PER_QUERY_MAX as u32);
@@ -205,6 +240,7 @@ impl Mover {
     pub(super) async fn adopt_or_keep(&self, tier: &Tier, id: TierObjectId) -> Result<bool, MoveError> {
         let found = tier.label(id).await?;
         let object = TierObject { tier: tier.row().name.clone(), id, length: found.length };
+        let upload = TierUpload { size: tier.size_of(found.length, &found.label), ..TierUpload::default() };
         // The test object of `tier check` names no version.
         let label = VersionLabel::decode(found.label).ok().filter(|label| label.bucket != BucketId::default());
         let Some(label) = label else { return Ok(false) };
@@ -219,14 +255,21 @@ impl Mover {
                 return Err(MoveError::ClosedButNeeded(object.tier));
             }
             tier.read_back(id, object.length).await?;
+            let is_beginning = version.body.stored_length() < object.length;
             let (archive, class) = (tier.row().archive, label.class);
-            let switch = TierSwitch { object, archive, class, from: version.body, ..TierSwitch::default() };
+            let upload = self.has_format(TIER_SCRUB_FORMAT).await?.then_some(upload);
+            let switch = TierSwitch { object, archive, class, from: version.body, upload, ..TierSwitch::default() };
             let (scope, order) = (scope_of(label.bucket, key), version.order);
-            self.submit(route, AdoptTierObject { scope, order, switch, ..AdoptTierObject::default() }).await?;
+            self.submit(route, AdoptTierObject { scope, order, switch, is_beginning, ..AdoptTierObject::default() })
+                .await?;
             return Ok(true);
         }
-        if !is_closed && !self.is_frozen().await? {
+        if !is_closed {
+            // Another cluster on the tier must be found before its objects count as garbage.
+            tier.permit_deletes().await?;
             self.advance(route, &object, TierStep::Keep).await?;
+            let name = tier.object_name(id);
+            tracing::warn!(tier = object.tier, name, "no version uses this object; it is deleted after --keep-deleted");
         }
         Ok(false)
     }
@@ -236,7 +279,7 @@ impl Mover {
         Ok(self.metadata().query(route, GetShard, self.deadline()).await?.recovery_mark != 0)
     }
 
-    /// Finds the version of a label. The backup may be older than a rename of the version, or a copy onto itself.
+    /// Finds the version of a label. The backup may be older than a rename, a copy onto itself, or an append.
     async fn find_described<'a>(
         &self,
         label: &'a VersionLabel,
@@ -253,7 +296,7 @@ impl Mover {
                 return Ok(Some((key, version)));
             }
         }
-        Ok(None)
+        self.find_beginning(label).await
     }
 
     /// Has a local copy made again if its fragments may have been deleted after the backup.
@@ -291,12 +334,12 @@ impl Mover {
         Ok(())
     }
 
-    /// Returns the versions of a page whose objects are missing. Marks each, and raises the alarm.
+    /// Returns the versions of a page whose objects are missing or have a wrong size. Marks each, and raises the alarm.
     async fn find_lost(&self, tier: &Tier, page: &Page) -> Result<Vec<LostVersion>, MoveError> {
         let mut lost = Vec::new();
-        for row in page.rows.iter().filter(|row| row.state.is_used() && !page.listed.contains(&row.object.id)) {
+        for row in page.rows.iter().filter(|row| row.state.is_used() && !page.confirms(tier, row)) {
             // The object may be newer than the listing, and the version may be gone by now.
-            let Err(error) = tier.label(row.object.id).await else { continue };
+            let Err(error) = tier.check_end(row.object.id, row.object.length).await else { continue };
             if error.kind() != ErrorKind::Corrupt {
                 return Err(error.into());
             }
@@ -322,9 +365,15 @@ impl Mover {
 }
 
 impl Page {
+    /// Returns whether the listing has the object of `row` with the right size. If not, only a read decides.
+    pub(super) fn confirms(&self, tier: &Tier, row: &TierObjectRow) -> bool {
+        self.sizes.get(&row.object.id).copied().flatten().is_some_and(|size| tier.can_have_size(row, size))
+    }
+
     fn end_at(&mut self, end: TierObjectId) {
         self.end = Some(end);
         self.listed.retain(|id| *id <= end);
+        self.sizes.retain(|id, _| *id <= end);
         self.rows.retain(|row| row.object.id <= end);
     }
 }

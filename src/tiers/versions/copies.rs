@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cairn_catalog::command::DropTierCopy;
+use cairn_catalog::command::{DropTierCopy, EndLostRestore};
+use cairn_catalog::format::TIER_LOSSES_FORMAT;
 use cairn_catalog::query::LookupTarget;
 use cairn_catalog::rows::{TierObjectRow, TierObjectState, TierState};
 use cairn_metadata::Route;
 use cairn_objects::{ObjectError, StreamError, TierFailure};
 use cairn_runtime::Instant;
 use cairn_runtime::select::{Either, select};
-use cairn_types::{HasKind, TierObjectId};
+use cairn_types::{ErrorKind, HasKind, TierObjectId};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 
@@ -90,13 +91,31 @@ impl TierWork<'_> {
     }
 
     async fn copy_back(&self, row: TierObjectRow) -> Result<(), MoveError> {
-        self.unless_damaged(&row, self.mover.objects.copy_back(row.bucket, &row.key, row.order, None)).await?;
+        let copied = self.unless_damaged(&row, self.mover.objects.copy_back(row.bucket, &row.key, row.order)).await;
+        if row.state == TierObjectState::Wanted
+            && copied.as_ref().is_err_and(|error| error.kind() == ErrorKind::Corrupt)
+            && self.mover.has_format(TIER_LOSSES_FORMAT).await?
+            && self.end_lost_restore(&row).await.is_ok()
+        {
+            return Ok(());
+        }
+        copied?;
         self.pass.count("versions copied back", 1);
         Ok(())
     }
 
+    /// Fails unless the object is marked as lost. The mark tells the operator, and refuses the next request.
+    async fn end_lost_restore(&self, row: &TierObjectRow) -> Result<(), MoveError> {
+        let command = EndLostRestore { scope: scope_of(row.bucket, &row.key), order: row.order, ..Default::default() };
+        self.mover.submit(Route::Key(row.bucket, row.key.as_bytes()), command).await?;
+        // A restore after the object has been put back must not wait for the pause.
+        self.damaged.forget(row.object.id);
+        self.pass.count("restores of lost objects ended", 1);
+        Ok(())
+    }
+
     pub(super) async fn expire_copies(&self) -> Result<(), MoveError> {
-        let ended = self.queue(TierObjectState::Restored, Some(Duration::ZERO));
+        let ended = self.queue_older(TierObjectState::Restored, Duration::ZERO).await?;
         self.for_each(ended, &|_, row| self.expire_copy(row).boxed()).await
     }
 
@@ -126,7 +145,7 @@ impl TierWork<'_> {
             }
             return self.for_each(self.all_objects(), &|_, row| self.recall_one(row).boxed()).await;
         }
-        let silent = self.queue(TierObjectState::Recalled, Some(MOVE_SILENCE_MAX));
+        let silent = self.queue_older(TierObjectState::Recalled, MOVE_SILENCE_MAX).await?;
         self.for_each(silent, &|_, row| self.copy_back(row).boxed()).await
     }
 
@@ -135,12 +154,13 @@ impl TierWork<'_> {
     }
 
     async fn recall_one(&self, row: TierObjectRow) -> Result<(), MoveError> {
-        if !row.state.is_used() || !self.is_recalling().await? || self.mover.is_frozen().await? {
+        if !row.state.is_used() || !self.is_recalling().await? {
             return Ok(());
         }
+        self.mover.permit_deletion().await?;
         let version = self.mover.find(row.bucket, &row.key, LookupTarget::Exact(row.order)).await?;
         if let Some(version) = version.filter(|version| version.body.tier().is_some_and(|at| at.object == row.object)) {
-            let recall = self.mover.objects.recall(row.bucket, &row.key, &version, version.meta.class);
+            let recall = self.mover.objects.recall(row.bucket, &row.key, &version);
             self.unless_damaged(&row, recall).await?;
             self.pass.count("versions copied back", 1);
         }

@@ -22,6 +22,12 @@ struct FailedDownload {
     request: Option<u64>,
 }
 
+impl DamagedObjects {
+    pub(super) fn forget(&self, id: TierObjectId) {
+        self.0.lock().remove(&id);
+    }
+}
+
 impl TierWork<'_> {
     /// Runs `download`, or repeats the error of a recent download that found the object damaged.
     pub(super) async fn unless_damaged(

@@ -1,6 +1,6 @@
 //! The ways in which the work on a tiered version fails.
 
-use cairn_catalog::reply::Refusal;
+use cairn_catalog::reply::{ActionOutcome, Refusal};
 use cairn_metadata::MetadataError;
 use cairn_objects::{ObjectError, StreamError};
 use cairn_types::{ErrorKind, HasKind};
@@ -20,6 +20,8 @@ pub enum MoveError {
         "the tier is closed, and has the bytes of unreadable versions: run `cairn admin tier set {0} --state open`"
     )]
     ClosedButNeeded(String),
+    #[error("{0}")]
+    UnfitBucket(String),
     /// The format has no marks yet, so the job's report is the only memory of the loss.
     #[error("the tier has lost {count} objects, among them {first}; the log names them all")]
     Lost { count: usize, first: String },
@@ -28,6 +30,28 @@ pub enum MoveError {
 }
 
 impl MoveError {
+    /// Returns the reason for which a shard has refused a decision.
+    pub fn refused_as(&self) -> Option<ActionOutcome> {
+        match self {
+            Self::Object(ObjectError::Metadata(MetadataError::Refused(Refusal::ActionRefused(why)))) => Some(*why),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the tier `name` has failed a call, or takes no objects.
+    pub fn is_caused_by(&self, name: &str) -> bool {
+        matches!(
+            self,
+            Self::Tier(TierError::Unavailable { tier, .. } | TierError::Unknown(tier)) | Self::NotOpen(tier)
+                if tier == name
+        )
+    }
+
+    /// Returns whether the work only waits for the end of a doubt, which the status names.
+    pub fn is_waiting(&self) -> bool {
+        matches!(self, Self::Tier(TierError::Waits(_)))
+    }
+
     /// Returns whether the version or its object has changed meanwhile. Nobody needs to hear of such a failure.
     pub fn is_overtaken(&self) -> bool {
         match self {
@@ -43,6 +67,7 @@ impl MoveError {
             Self::Tier(_)
             | Self::NotOpen(_)
             | Self::ClosedButNeeded(_)
+            | Self::UnfitBucket(_)
             | Self::Lost { .. }
             | Self::LostAndMarked { .. } => false,
         }
@@ -60,7 +85,7 @@ impl HasKind for MoveError {
         match self {
             Self::Object(error) => error.kind(),
             Self::Tier(error) => error.kind(),
-            Self::NotOpen(_) | Self::ClosedButNeeded(_) => ErrorKind::Unavailable,
+            Self::NotOpen(_) | Self::ClosedButNeeded(_) | Self::UnfitBucket(_) => ErrorKind::Unavailable,
             Self::Lost { .. } | Self::LostAndMarked { .. } => ErrorKind::Corrupt,
         }
     }

@@ -6,6 +6,7 @@ use cairn_catalog::command::TierStep;
 use cairn_catalog::query::SessionState;
 use cairn_catalog::rows::{TierObjectRow, TierObjectState};
 use cairn_metadata::Route;
+use cairn_types::planted::Bug;
 use cairn_types::{ErrorKind, HasKind, ShardId};
 use futures::FutureExt;
 
@@ -15,9 +16,11 @@ use crate::limits::MOVE_SILENCE_MAX;
 
 impl TierWork<'_> {
     pub(super) async fn collect_garbage(&self) -> Result<(), MoveError> {
+        // In doubt, even the states stay. No version can adopt an object that is `Deletable`.
+        self.mover.store.get(self.tier).await?.permit_outside().await?;
         let intents = self.queue(TierObjectState::Intent, None);
         let ended = self.for_each(intents, &|shard, row| self.end_if_stale(shard, row).boxed()).await;
-        let kept = self.queue(TierObjectState::Kept, Some(Duration::from_millis(self.keep_millis().await?)));
+        let kept = self.queue_older(TierObjectState::Kept, Duration::from_millis(self.keep_millis().await?)).await?;
         let released = self.for_each(kept, &|shard, row| self.release(shard, row).boxed()).await;
         let deletable = self.queue(TierObjectState::Deletable, None);
         self.for_each(deletable, &|shard, row| self.delete(shard, row).boxed()).await.and(released).and(ended)
@@ -27,7 +30,8 @@ impl TierWork<'_> {
         Ok(self.mover.store.get(self.tier).await?.row().keep_deleted_millis)
     }
 
-    /// Gives up a move whose process is dead or silent.
+    /// Gives up a move whose process is dead or silent. Its object is kept like any other: if this cluster is a copy,
+    /// the original may have finished the move.
     async fn end_if_stale(&self, shard: ShardId, row: TierObjectRow) -> Result<(), MoveError> {
         let (mover, route) = (self.mover, Route::Shard(shard));
         let session = mover.metadata().query(route, SessionState { session: row.session }, mover.deadline()).await?;
@@ -43,22 +47,21 @@ impl TierWork<'_> {
                 result => return result.map(drop),
             }
         }
-        mover.advance(route, &row.object, TierStep::Abandon(silence.as_millis() as u64)).await
+        let step = if Bug::TierOwnerIgnored.is_planted() { TierStep::Abandon(0) } else { TierStep::Keep };
+        mover.advance(route, &row.object, step).await
     }
 
     async fn release(&self, shard: ShardId, row: TierObjectRow) -> Result<(), MoveError> {
-        if self.mover.is_frozen().await? {
-            return Ok(());
-        }
+        self.mover.permit_deletion().await?;
         self.mover.advance(Route::Shard(shard), &row.object, TierStep::Release(self.keep_millis().await?)).await
     }
 
     async fn delete(&self, shard: ShardId, row: TierObjectRow) -> Result<(), MoveError> {
         // A replicator keeps running while the metadata is restored, so the row may come from the former metadata.
-        if self.mover.is_frozen().await? {
-            return Ok(());
-        }
-        self.mover.store.get(self.tier).await?.delete(row.object.id).await?;
+        self.mover.permit_deletion().await?;
+        let version_id = row.upload.as_ref().map_or("", |upload| &upload.version_id);
+        let tier = self.mover.store.get(self.tier).await?;
+        tier.delete_upload(&tier.permit_deletes().await?, row.object.id, version_id).await?;
         self.mover.advance(Route::Shard(shard), &row.object, TierStep::Forget).await?;
         self.pass.count("objects deleted", 1);
         Ok(())

@@ -1,4 +1,4 @@
-//! The job `tiers`. It has six *chores* for each tier. Each chore has its own schedule and runs beside the others, so
+//! The job `tiers`. It has several *chores* for each tier. Each chore has its own schedule and runs beside the others, so
 //! a tier that hangs, or a recall that takes days, delays nothing else. The shards' queues are the job's only state.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,8 +37,11 @@ pub(super) enum Chore {
     Recall,
     Garbage,
     Audit,
-    /// Finds an outage while the other chores have nothing to do.
+    /// Finds an outage, or another cluster on the tier, while the other chores have nothing to do.
     Reach,
+    Scrub,
+    /// Finds a harmful setting that the tier's bucket has got since `tier add`.
+    Review,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,12 +58,21 @@ struct LastRun {
 }
 
 impl Chore {
-    const ALL: [Self; 6] = [Self::Restore, Self::ExpireCopies, Self::Recall, Self::Garbage, Self::Audit, Self::Reach];
+    const ALL: [Self; 8] = [
+        Self::Restore,
+        Self::ExpireCopies,
+        Self::Recall,
+        Self::Garbage,
+        Self::Audit,
+        Self::Reach,
+        Self::Scrub,
+        Self::Review,
+    ];
 
     fn pause(self, failure: Option<&JobError>) -> Duration {
         match (self, failure) {
-            (Self::Audit, None) => AUDIT_PAUSE,
-            (Self::Audit, Some(_)) => AUDIT_RETRY_PAUSE,
+            (Self::Audit | Self::Review, None) => AUDIT_PAUSE,
+            (Self::Audit | Self::Review | Self::Scrub, Some(_)) => AUDIT_RETRY_PAUSE,
             (Self::Reach, None) => REACH_PAUSE,
             (Self::Restore | Self::ExpireCopies, None) => JOB_TICK,
             (_, None) => CHORE_PAUSE,
@@ -70,7 +82,7 @@ impl Chore {
 }
 
 impl TierChore {
-    pub(super) fn all_of(tier: &str) -> [Self; 6] {
+    pub(super) fn all_of(tier: &str) -> [Self; 8] {
         Chore::ALL.map(|chore| Self { tier: tier.to_owned(), chore })
     }
 
@@ -83,6 +95,8 @@ impl TierChore {
             Chore::Garbage => "garbage",
             Chore::Audit => "comparison",
             Chore::Reach => "connection",
+            Chore::Scrub => "scrub",
+            Chore::Review => "bucket settings",
         };
         format!("tier {} ({chore})", self.tier)
     }
@@ -105,7 +119,9 @@ impl Job for TierJob {
             retry_pause: CHORE_PAUSE,
             overdue_after: AUDIT_PAUSE,
             busy_percent: 100,
-            in_doubt: InDoubt::Waits,
+            in_doubt: InDoubt::GoesOn {
+                why: "clients wait for restored copies, and each change of a tier needs a permit",
+            },
         }
     }
 
@@ -211,6 +227,8 @@ impl TierJob {
             Chore::Garbage => work.collect_garbage().boxed(),
             Chore::Audit => work.audit().boxed(),
             Chore::Reach => work.reach().boxed(),
+            Chore::Scrub => work.scrub().boxed(),
+            Chore::Review => work.review().boxed(),
         };
         let is_skipped = is_put_off && request <= served;
         let failure =
@@ -232,7 +250,7 @@ impl TierJob {
         result: Result<(), MoveError>,
         last: Option<JobError>,
     ) -> Option<JobError> {
-        let error = result.err()?;
+        let error = result.err().filter(|error| !error.is_waiting())?;
         let Some(last) = last.filter(|_| error.kind() != ErrorKind::Corrupt) else { return Some(error.into()) };
         let has_marks = self.mover.marks().are_stored().await.unwrap_or(false);
         Some(if is_unmarked_loss(chore, &last, has_marks) { last } else { error.into() })

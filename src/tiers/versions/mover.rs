@@ -4,15 +4,15 @@ use cairn_catalog::command::{AdvanceTierObject, KeyScope, TierStep, TypedCommand
 use cairn_catalog::query::{LookupTarget, LookupVersion};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{TierObject, VersionRow};
-use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_metadata::{DeletionPermit, MetadataClient, MetadataError, Route};
 use cairn_objects::Objects;
 use cairn_runtime::{Context, Instant};
-use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind, ObjectKey};
+use cairn_types::{BucketId, ConfigVersion, ErrorKind, FormatNumber, HasKind, ObjectKey, ShardId};
 
 use super::error::MoveError;
 use super::marks::Marks;
-use crate::TierStore;
 use crate::limits::SHARD_CALL_MAX;
+use crate::{TierError, TierStore};
 
 /// Moves versions to tiers and back. Cheap to clone.
 #[derive(Clone)]
@@ -48,9 +48,17 @@ impl Mover {
         self.submit(route, AdvanceTierObject { object: object.clone(), step, ..AdvanceTierObject::default() }).await
     }
 
-    /// Returns whether the metadata comes from a backup, and nothing may be moved or deleted yet.
+    pub(super) async fn permit_deletion(&self) -> Result<DeletionPermit, MoveError> {
+        Ok(self.metadata().permit_deletion(self.deadline()).await.map_err(TierError::from)?)
+    }
+
+    /// Returns whether the metadata comes from a backup, so that no move has begun since. Changes need a permit instead.
     pub(super) async fn is_frozen(&self) -> Result<bool, MoveError> {
-        Ok(self.metadata().has_unfinished_restore(self.deadline()).await?)
+        Ok(self.metadata().doubts(self.deadline()).await?.has_unfinished_restore)
+    }
+
+    pub(super) async fn has_format(&self, format: FormatNumber) -> Result<bool, MoveError> {
+        Ok(self.metadata().format(ShardId::ROOT, self.deadline()).await?.format >= format)
     }
 
     /// Looks up a version, whatever the configuration of its bucket is.

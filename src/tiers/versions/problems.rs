@@ -101,7 +101,13 @@ fn meaning(chore: Chore, message: &str, has_marks: bool) -> Meaning {
         Chore::Audit if message.starts_with("the objects of ") => Meaning::MarkedLoss,
         Chore::Restore | Chore::ExpireCopies | Chore::Recall if names_a_lost_object && !has_marks => Meaning::Loss,
         // The comparison and the garbage also meet damaged objects that no version needs.
-        Chore::Restore | Chore::ExpireCopies | Chore::Recall | Chore::Audit | Chore::Garbage => Meaning::Other,
+        Chore::Restore
+        | Chore::ExpireCopies
+        | Chore::Recall
+        | Chore::Audit
+        | Chore::Garbage
+        | Chore::Scrub
+        | Chore::Review => Meaning::Other,
     }
 }
 

@@ -6,6 +6,7 @@ use cairn_catalog::query::ListTierObjects;
 use cairn_catalog::rows::{TierCounts, TierObjectRow, TierObjectState};
 use cairn_jobs::Pass;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_objects::ObjectError;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{ShardId, UnixMillis};
 use futures::future::{BoxFuture, join_all};
@@ -44,7 +45,9 @@ pub(super) struct Failures(Option<MoveError>);
 impl Failures {
     /// Returns whether `result` is a failure.
     pub(super) fn note(&mut self, result: Result<(), MoveError>) -> bool {
-        let Some(error) = result.err().filter(|error| !error.is_overtaken()) else { return false };
+        let Some(error) = result.err().filter(|error| !error.is_overtaken() && !error.is_waiting()) else {
+            return false;
+        };
         self.0.get_or_insert(error);
         true
     }
@@ -75,18 +78,33 @@ impl Mover {
 
 impl TierWork<'_> {
     pub(super) async fn reach(&self) -> Result<(), MoveError> {
-        Ok(self.mover.store.get(self.tier).await?.reach().await?)
+        let tier = self.mover.store.get(self.tier).await?;
+        tier.reach().await?;
+        Ok(tier.watch_owner().await?)
+    }
+
+    pub(super) async fn review(&self) -> Result<(), MoveError> {
+        let faults = self.mover.store.get(self.tier).await?.review_bucket().await.faults;
+        faults.into_iter().next().map_or(Ok(()), |fault| Err(MoveError::UnfitBucket(fault)))
     }
 
     pub(super) fn all_objects(&self) -> ListTierObjects {
         ListTierObjects { tier: self.tier.to_owned(), max: ROWS_PER_PAGE, ..ListTierObjects::default() }
     }
 
-    /// Selects the objects in one state. With `age`, their time must lie at least that far in the past.
-    pub(super) fn queue(&self, state: TierObjectState, age: Option<Duration>) -> ListTierObjects {
-        let now = self.mover.context.clock.wall();
-        let until_time = age.map(|age| UnixMillis(now.0.saturating_sub(age.as_millis() as u64)));
+    /// Selects the objects in one state, up to the time `until_time`.
+    pub(super) fn queue(&self, state: TierObjectState, until_time: Option<UnixMillis>) -> ListTierObjects {
         ListTierObjects { queue: Some(state), until_time, ..self.all_objects() }
+    }
+
+    /// Selects the objects in one state whose time lies at least `age` before the trusted time.
+    pub(super) async fn queue_older(
+        &self,
+        state: TierObjectState,
+        age: Duration,
+    ) -> Result<ListTierObjects, MoveError> {
+        let now = self.mover.permit_deletion().await?.now();
+        Ok(self.queue(state, Some(UnixMillis(now.0.saturating_sub(age.as_millis() as u64)))))
     }
 
     /// Runs an action that moves or deletes, for each selected object. Stops during an unfinished restore of the
@@ -103,9 +121,7 @@ impl TierWork<'_> {
         }
         for (shard, mut page, mut cursor) in join_all(pages).await {
             while let Some(rows) = page.as_mut().ok().filter(|rows| !rows.is_empty()) {
-                if self.mover.is_frozen().await? {
-                    return failures.into_result();
-                }
+                self.mover.permit_deletion().await?;
                 let actions: Vec<_> = rows.drain(..).map(|row| action(shard, row)).collect();
                 self.run_all(actions, &mut failures).await?;
                 page = self.mover.next_rows(shard, &mut cursor).await;
@@ -115,7 +131,7 @@ impl TierWork<'_> {
         failures.into_result()
     }
 
-    /// Fails only if the whole tier is down.
+    /// Fails only if the whole tier is down, a doubt holds up its work, or the disks have room for none of the objects.
     async fn run_all(
         &self,
         actions: Vec<BoxFuture<'_, Result<(), MoveError>>>,
@@ -123,9 +139,17 @@ impl TierWork<'_> {
     ) -> Result<(), MoveError> {
         let mut has_success = false;
         for result in stream::iter(actions).buffer_unordered(OBJECTS_AT_ONCE).collect::<Vec<_>>().await {
+            if result.as_ref().is_err_and(MoveError::is_waiting) {
+                return result;
+            }
             has_success |= !failures.note(result);
         }
         if !has_success {
+            if let Some(full) =
+                failures.0.take_if(|error| matches!(error, MoveError::Object(ObjectError::NoRoomForCopy)))
+            {
+                return Err(full);
+            }
             self.mover.store.get(self.tier).await?.list(None).await?;
         }
         Ok(())

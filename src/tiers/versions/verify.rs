@@ -13,7 +13,7 @@ use crate::{Tier, TierError};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum VerifyDepth {
-    /// Compares the listing, and reads the label of one object in each step. Ignores the marks of losses and sets none,
+    /// Compares names and sizes, and reads the end of one object in each step. Ignores the marks of losses and sets none,
     /// so it suits a bucket that is only a candidate for the tier.
     Candidate,
     /// Does the same for the tier's own bucket. Marks the losses, and reads every byte of the marked objects.
@@ -35,6 +35,8 @@ pub struct LostObject {
     /// The key in the tier's bucket.
     pub name: String,
     pub version: LostVersion,
+    /// The row as it was before the check.
+    pub row: TierObjectRow,
     /// `Missing` or `Damaged`.
     pub error: TierError,
 }
@@ -56,7 +58,7 @@ impl Mover {
         for row in &page.rows {
             let id = row.object.id;
             // An object that the listing lacks may have arrived since, so only a read decides.
-            if depth.reads_all_of(row) || step.checked == 0 || !page.listed.contains(&id) {
+            if depth.reads_all_of(row) || step.checked == 0 || !page.confirms(tier, row) {
                 step.lost.extend(self.verify_object(tier, row, depth).await?);
             }
             step.checked += 1;
@@ -76,7 +78,7 @@ impl Mover {
         let TierObject { id, length, .. } = row.object;
         let read = match depth.reads_all_of(row) {
             true => self.marks().prove_whole(tier, row).await,
-            false => tier.authenticate(id, length, 0..0).await,
+            false => tier.check_end(id, length).await,
         };
         let Err(error) = read else { return Ok(None) };
         if error.loss().is_none() {
@@ -85,7 +87,23 @@ impl Mover {
         if depth != VerifyDepth::Candidate {
             self.marks().set(row, &error).await?;
         }
-        Ok(self.user_of(row).await?.map(|version| LostObject { name: tier.object_name(id), version, error }))
+        Ok(self.user_of(row).await?.map(|version| LostObject {
+            name: tier.object_name(id),
+            version,
+            row: row.clone(),
+            error,
+        }))
+    }
+}
+
+impl LostObject {
+    /// Returns whether another bucket, or another key, has the object.
+    #[boxed]
+    pub async fn is_on(&self, other: &Tier) -> Result<bool, TierError> {
+        match other.check_end(self.row.object.id, self.row.object.length).await {
+            Err(error) if error.loss().is_some() => Ok(false),
+            read => read.map(|()| true),
+        }
     }
 }
 

@@ -35,7 +35,9 @@ fn switch(words: &Words<'_>) -> TierSwitch {
         }
     };
     let (object, archive) = (object(words, "object"), words.has("archive"));
-    TierSwitch { object, archive, class: StorageClass::StandardIa, from, ..TierSwitch::default() }
+    let version_id = words.text("stored-as").unwrap_or_default().to_owned();
+    let upload = words.number("stored").map(|size| TierUpload { size, version_id, ..TierUpload::default() });
+    TierSwitch { object, archive, class: StorageClass::StandardIa, from, upload, ..TierSwitch::default() }
 }
 
 pub(crate) fn command(words: &Words<'_>) -> CommandBody {
@@ -46,7 +48,10 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     match words.verb.trim_start_matches("tiered-") {
         "begin" => BeginTierMove { decision: decision(words), object, ..Default::default() }.into_body(),
         "switch" => SwitchToTier { decision: decision(words), switch: switch(words), ..Default::default() }.into_body(),
-        "adopt" => AdoptTierObject { scope, order, switch: switch(words), ..Default::default() }.into_body(),
+        "adopt" => {
+            let is_beginning = words.has("beginning");
+            AdoptTierObject { scope, order, switch: switch(words), is_beginning, ..Default::default() }.into_body()
+        }
         "renew" => step(TierStep::Renew),
         "abandon" => step(TierStep::Abandon(number("age"))),
         "keep" => step(TierStep::Keep),
@@ -63,6 +68,16 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
             ..Default::default()
         }
         .into_body(),
+        "end-restore" => EndLostRestore { scope, order, ..Default::default() }.into_body(),
+        "scrub" => {
+            let scrub = TierScrub {
+                tier: object.tier,
+                next: Some(object.id),
+                round_bytes: object.length,
+                ..Default::default()
+            };
+            NoteTierScrub { scrub, ..Default::default() }.into_body()
+        }
         "recall" => RecallVersion { scope, order, ..Default::default() }.into_body(),
         "copy" => {
             let (object, ordinal, body) = (object.id, number("part") as u32, words.body());
