@@ -43,7 +43,7 @@ class Site:
 
     def walk(self):
         """Runs the lifecycle rules, and returns whether the object is still there."""
-        self.admin("job", "run", "lifecycle", "--wait")
+        self.admin("job", "run", "walk", "--wait")
         return self.s3.list_objects_v2(Bucket="logs")["KeyCount"] == 1
 
     def assert_locked(self):
