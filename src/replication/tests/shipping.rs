@@ -20,7 +20,7 @@ use cairn_types::planted::Bug;
 use cairn_types::s3::Precondition;
 use futures::future::join_all;
 
-use super::support::{Bucket, INLINE, body, changed, created, in_two_regions, rule_to, whole};
+use super::support::{Bucket, INLINE, World, body, changed, created, in_two_regions, rule_to, whole};
 use crate::limits::{BATCH_BYTES_MAX, BATCHED_BODY_BYTES_MAX, PIECE_BYTES};
 use crate::rules::NewRule;
 use crate::ship::{ShipOutcome, Shipper};
@@ -89,6 +89,12 @@ pub(super) async fn get_encrypted(bucket: &Bucket, keeper: &Bucket, name: &Versi
     whole(&read.unlocked(Some(sealing_key(row.mode, secret.to_vec()))).unwrap()).await
 }
 
+/// Does the check of the link that comes before a process's first change. Returns the number of calls so far.
+async fn calls_after_check(world: &World) -> u64 {
+    world.east.replication.sites.permit_change(world.west.replication.cluster).await.unwrap();
+    world.network.traffic().calls
+}
+
 #[test]
 fn small_versions_and_markers_travel_in_one_call_and_may_be_repeated() {
     in_two_regions(|world| async move {
@@ -102,9 +108,10 @@ fn small_versions_and_markers_travel_in_one_call_and_may_be_repeated() {
         let changes: Vec<_> = names.iter().map(created).collect();
         let expected: Vec<_> = bodies.iter().map(|body| delivered(body.len())).chain([DELIVERED]).collect();
         let shipper = source.shipper(&destination).await;
+        let before = calls_after_check(&world).await;
         for calls in 1..=2 {
             assert_eq!(shipper.ship(&changes).await.unwrap(), expected);
-            assert_eq!(world.network.traffic().calls, calls);
+            assert_eq!(world.network.traffic().calls - before, calls);
         }
         for (name, body) in names.iter().zip(&bodies) {
             assert_equal(&source, &destination, name).await;
@@ -123,9 +130,10 @@ fn a_batch_with_many_bytes_is_divided_among_calls() {
             names.push(source.put("key", &body(LARGE - 1, seed as u8)).await);
         }
         let changes: Vec<_> = names.iter().map(created).collect();
+        let before = calls_after_check(&world).await;
         let outcomes = source.shipper(&destination).await.ship(&changes).await.unwrap();
         assert_eq!(outcomes, vec![delivered(LARGE - 1); names.len()]);
-        assert_eq!(world.network.traffic().calls, 2);
+        assert_eq!(world.network.traffic().calls - before, 2);
         assert!(destination.get(&names[2]).await == body(LARGE - 1, 2));
     });
 }

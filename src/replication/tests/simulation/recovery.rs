@@ -52,9 +52,6 @@ async fn lose_and_recover(stage: &mut Stage, mut random: Random) {
     // Until now east has only fetched versions back. Its own changes wait for the administrator.
     let east = &stage.east.cluster.replication;
     east.metadata().submit(Route::ROOT, FinishRestore, east.deadline()).await.unwrap();
-    for region in stage.regions.iter().skip(1) {
-        east.sites.reclaim(region.gateway.replication.cluster).await.unwrap();
-    }
     clock.sleep(LATE_MAX).await;
     // A version that is fetched back from the archive must still travel to west, so wait for each route twice.
     for (source, destination) in stage.routes().repeat(2) {

@@ -1,0 +1,279 @@
+"""A region that was restored, or that runs twice, does not change the healthy region (docs/operate/reclaim-link.md)."""
+
+import contextlib
+import json
+import shutil
+
+import pytest
+from botocore import UNSIGNED
+
+from conftest import DEPLOYMENTS
+from harness import manual
+from harness.accounts import admin_cli
+from harness.regions import SmallServer, admin_environment, administer, two_regions, versions_of, wait_for_object
+from harness.releases import OLD, PREVIOUS_BINARY, running
+from harness.waiting import wait_until
+from test_failover import ALLOW_ALL, PHOTOS, PUBLIC_READ, status_of
+from test_restore import lose_metadata, restore_server, runbook
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(600)]
+
+RETENTION = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}}
+OF_SHOP = ("--account", "shop")
+
+
+def contests(store):
+    return [problem["text"] for problem in store.admin.status()["problems"] if problem["kind"] == "contested"]
+
+
+def works(keys, store):
+    return status_of(keys.client(store).list_buckets) == 200
+
+
+def go_back(east):
+    east.kill()
+    lose_metadata(east.disks())
+    restore_server(east)
+
+
+def finish(store):
+    store.admin.show("metadata", "finish-restore", "--lose", "100")
+
+
+def reclaim(east):
+    """Runs the manual's command, and returns the effects that it names."""
+    answer = manual.run(
+        "Reclaim the link", replace={" west": " west --yes --json"}, environment=admin_environment(east)
+    )
+    return json.loads(answer.splitlines()[0])
+
+
+def carry_shop(regions):
+    administer(regions.east, "region", "carry", "west", "--accounts", "shop")
+
+
+def west_has_noticed(regions, leaked):
+    """Waits until west reports the older east. Fails as soon as west follows it instead."""
+
+    def has_noticed():
+        assert not works(leaked, regions.west), "the revoked key works again in west"
+        return contests(regions.west)
+
+    assert "an older state of the region east" in wait_until(has_noticed, "west reports the older east")[0]
+
+
+@contextlib.contextmanager
+def copy_of(store, name):
+    """Copies the disks of a stopped server. Yields a server for the copy, which is not started yet."""
+    copy = SmallServer(store.directory.parent / name)
+    shutil.copytree(store.disks()[0], copy.disks()[0])
+    with contextlib.closing(copy):
+        yield copy
+
+
+def test_a_restored_home_rolls_nothing_back_and_takes_its_account_from_the_copy(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east, regions.west
+    shop = admin_cli(east).account("shop")
+    leaked, s3 = shop.key(), shop.client(east)
+    s3.create_bucket(**PHOTOS, ObjectLockEnabledForBucket=True)
+    s3.delete_public_access_block(**PHOTOS)
+    s3.put_bucket_policy(**PHOTOS, Policy=json.dumps(PUBLIC_READ))
+    carry_shop(regions)
+    administer(east, "replication", "enable", "photos", "--to", "west", "--one-writer")
+    regions.wait_in_step("photos")
+    runbook(east, "Take a backup")
+
+    administer(east, "key", "delete", leaked.access_key)
+    s3.delete_bucket_policy(**PHOTOS)
+    s3.put_object_lock_configuration(**PHOTOS, ObjectLockConfiguration=RETENTION)
+    ann = shop.user("ann")
+    shop.policy(ALLOW_ALL, ann)
+    administer(east, "kms", "create", "pictures", *OF_SHOP)
+    wait_until(lambda: not admin_cli(west).run("kms", "show", "pictures", *OF_SHOP).returncode, "west has the KMS key")
+    s3.put_object(**PHOTOS, Key="secret", Body=b"secret", ServerSideEncryption="aws:kms", SSEKMSKeyId="pictures")
+    regions.wait_in_step("photos")
+
+    def assert_is_new(store):
+        assert not works(leaked, store)
+        assert administer(store, "kms", "show", "pictures", *OF_SHOP)["state"] == "active"
+        assert shop.client(store).get_object_lock_configuration(**PHOTOS)["ObjectLockConfiguration"] == RETENTION
+        wait_for_object(ann.client(store), **PHOTOS, Key="secret")
+        assert ann.client(store).get_object(**PHOTOS, Key="secret")["Body"].read() == b"secret"
+        assert status_of(shop.client(store, signature_version=UNSIGNED).get_object, **PHOTOS, Key="secret") == 403
+
+    assert_is_new(west)
+    go_back(east)
+    assert works(leaked, east)
+    west_has_noticed(regions, leaked)
+    assert "cairn admin region reclaim west" in contests(east)[0]
+
+    # The end of the restore does not end the contest, and nothing happens without a confirmation.
+    finish(east)
+    assert "region reclaim west" in admin_cli(east).run("region", "handover", "west").stderr.decode()
+    unconfirmed = admin_cli(east).run("region", "reclaim", "west", input=b"")
+    assert unconfirmed.returncode and f"access key '{leaked.access_key}'" in unconfirmed.stderr.decode()
+    assert contests(east) and works(leaked, east)
+    assert_is_new(west)
+
+    effects = reclaim(east)
+    assert "user 'ann' (account 'shop')" in effects["taken_back"] and not effects["overwritten"]
+    wait_until(lambda: not works(leaked, east), "east refuses the key too")
+    wait_until(lambda: not contests(east) and not contests(west), "both regions are content")
+    assert_is_new(east)
+    assert_is_new(west)
+    s3.put_bucket_tagging(**PHOTOS, Tagging={"TagSet": [{"Key": "home", "Value": "east"}]})
+    administer(east, "key", "delete", ann.access_key)
+    wait_until(lambda: not works(ann, west), "west follows its home again")
+
+
+@pytest.mark.parametrize("backup_has_account", [True, False])
+def test_a_home_that_has_forgotten_the_carry_takes_the_account_back(own_regions, backup_has_account):
+    regions = own_regions.link()
+    east, west = regions.east, regions.west
+    if not backup_has_account:
+        runbook(east, "Take a backup")
+    shop = admin_cli(east).account("shop")
+    leaked = shop.key()
+    if backup_has_account:
+        runbook(east, "Take a backup")
+    carry_shop(regions)
+    administer(east, "key", "delete", leaked.access_key)
+    later = shop.key()
+    wait_until(lambda: works(later, west) and not works(leaked, west), "west has both changes")
+
+    go_back(east)
+    west_has_noticed(regions, leaked)
+    assert any("account 'shop', which" in line for line in reclaim(east)["taken_back"])
+    finish(east)
+    wait_until(lambda: works(later, east) and not works(leaked, east), "east has the account of west")
+    administer(east, "key", "delete", later.access_key)
+    wait_until(lambda: not works(later, west), "a key that is deleted in east stops working in west")
+    assert works(shop, west) and not works(leaked, west)
+
+
+def test_an_operator_can_choose_the_older_accounts(own_regions):
+    regions = own_regions.link()
+    shop = admin_cli(regions.east).account("shop")
+    carry_shop(regions)
+    runbook(regions.east, "Take a backup")
+    unwanted = shop.key()
+    wait_until(lambda: works(unwanted, regions.west), "west has the key")
+    go_back(regions.east)
+    finish(regions.east)
+    effects = administer(regions.east, "region", "reclaim", "west", "--keep-own-accounts", "--yes")
+    assert effects["overwritten"] == [f"access key '{unwanted.access_key}' (account 'shop')"]
+    wait_until(lambda: not works(unwanted, regions.west), "west follows the restored home")
+
+
+def test_a_restore_beside_the_real_region_changes_no_replica(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east, regions.west
+    regions.replicate("photos", "--one-writer", "--deletes")
+    ids = {key: east.s3().put_object(**PHOTOS, Key=key, Body=b"real")["VersionId"] for key in "abc"}
+    regions.wait_in_step("photos")
+    runbook(east, "Take a backup")
+    east.stop()
+    with copy_of(east, "rehearsal") as copy:
+        east.start().s3().put_object(**PHOTOS, Key="later", Body=b"real")
+        regions.wait_in_step("photos")
+        replicas = versions_of(west, "photos")
+        shutil.copy(east.directory / "cairn.backup", copy.directory)
+        lose_metadata(copy.disks())
+        restore_server(copy)
+        copy.s3().put_object(**PHOTOS, Key="a", Body=b"rehearsed")
+        copy.s3().delete_object(**PHOTOS, Key="b", VersionId=ids["b"])
+
+        def is_reported():
+            assert versions_of(west, "photos") == replicas
+            return contests(west) and contests(copy)
+
+        wait_until(is_reported, "both sides report the copy")
+        # Reads go on.
+        wait_for_object(copy.s3(), **PHOTOS, Key="later")
+        finish(copy)
+        administer(copy, "replication", "verify", "photos", "--repair", check=False)
+        east.s3().put_object(**PHOTOS, Key="last", Body=b"real")
+        regions.assert_equal("photos")
+        assert not contests(east) and len(versions_of(west, "photos")) == len(replicas) + 1
+        assert regions.route("photos", copy)["state"] != "in-step" and " ERROR " not in copy.logs()
+
+
+def test_a_copy_of_the_disks_that_calls_first_stops_when_the_real_region_calls(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east, regions.west
+    shop = admin_cli(east).account("shop")
+    leaked = shop.key()
+    carry_shop(regions)
+    regions.replicate("photos", "--deletes")
+    version = east.s3().put_object(**PHOTOS, Key="kept", Body=b"real")["VersionId"]
+    regions.wait_in_step("photos")
+    east.stop()
+    with copy_of(east, "copy") as copy:
+        copy.start().s3().put_object(**PHOTOS, Key="first", Body=b"copy")
+        wait_for_object(west.s3(), **PHOTOS, Key="first")
+        east.start()
+        wait_until(lambda: all(map(contests, (east, copy, west))), "all three report the contest")
+        copy.s3().delete_object(**PHOTOS, Key="kept", VersionId=version)
+        administer(east, "key", "delete", leaked.access_key)
+        east.s3().put_object(**PHOTOS, Key="waiting", Body=b"real")
+
+        # The real region has the newer accounts, so nothing is taken back.
+        effects = reclaim(east)
+        assert len(effects["overwritten"]) == 1 and not effects["taken_back"]
+        wait_for_object(west.s3(), **PHOTOS, Key="waiting")
+        wait_until(lambda: not works(leaked, west), "west refuses the revoked key")
+        assert west.s3().get_object(**PHOTOS, Key="kept")["Body"].read() == b"real"
+        assert contests(copy) and not contests(east) and not works(leaked, east)
+
+
+def assert_crashes_raise_no_alarm(regions):
+    east, west = regions.link().east, regions.west
+    shop = admin_cli(east).account("shop")
+    carry_shop(regions)
+    regions.replicate("photos", "--two-way")
+    for number in range(3):
+        key = shop.user()
+        shop.policy(ALLOW_ALL, key)
+        for name, store in (("east", east), ("west", west)):
+            store.s3().put_object(**PHOTOS, Key=f"{name}/{number}", Body=b"x")
+        east.kill()
+        east.start()
+        wait_until(lambda key=key: works(key, west), "west has the new key")
+    regions.assert_equal("photos")
+    assert not administer(east, "region", "reclaim", "west")["is_older"]
+    assert not contests(east) and "older state" not in east.logs() + west.logs()
+
+
+def test_crashes_raise_no_alarm(own_regions):
+    assert_crashes_raise_no_alarm(own_regions)
+
+
+@pytest.mark.skipif(not PREVIOUS_BINARY, reason="needs the previous release in CAIRN_PREVIOUS_BIN")
+def test_a_region_of_the_previous_release_raises_no_alarm(request, work_directory):
+    def launched_server(directory):
+        server = SmallServer(directory)
+        with running(OLD):
+            server.start()
+        server.start = lambda: server
+        return server
+
+    with two_regions(work_directory, request.config.stash[DEPLOYMENTS], west=launched_server) as regions:
+        assert_crashes_raise_no_alarm(regions)
+
+
+def test_finish_restore_offers_the_link_and_takes_it_over_with_its_flag(own_regions):
+    east, west = own_regions.link().east, own_regions.west
+    leaked = admin_cli(east).account("shop").key()
+    carry_shop(own_regions)
+    runbook(east, "Take a backup")
+    administer(east, "key", "delete", leaked.access_key)
+    wait_until(lambda: not works(leaked, west), "west refuses the key")
+    go_back(east)
+
+    assert "finish-restore --reclaim" in admin_cli(east).text("metadata", "check-restore")
+    assert works(leaked, east)
+    (offer,) = east.admin.show("metadata", "finish-restore", "--reclaim")["contested"]
+    assert (offer["kind"], offer["name"]) == ("region", "west") and leaked.access_key in offer["detail"]
+    wait_until(lambda: not works(leaked, east), "east refuses the key too")
+    wait_until(lambda: not contests(east) and not contests(west), "both regions are content")
