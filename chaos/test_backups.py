@@ -69,6 +69,11 @@ def restore(server, *words, check=True):
     return run([cairn_binary(), "admin", "metadata", "restore", *words, "--data", data], check=check)
 
 
+def files_in(folder):
+    """Returns the files in a place of backups, without its owner record."""
+    return set(folder.iterdir()) - set(folder.glob(".cairn-*.owner"))
+
+
 def files_on_disks(server):
     return set(server.data.glob("disk*/auto_backups/*"))
 
@@ -99,7 +104,7 @@ def test_a_server_that_has_lost_all_members_is_restored_from_its_own_disks(own_s
     assert_all_read(server, BUCKET, expected)
 
     before = files_on_disks(server)
-    assert server.admin.show("job", "run", "backup", "--wait")["progress"] == {"requests skipped": 1}
+    assert "finish-restore" in server.admin.refusal("job", "run", "backup", "--wait")
     assert files_on_disks(server) == before == {*older, *newest}
     assert "wait until the restore is finished" in about_backups(server, "notices")[0]
     server.admin.show("metadata", "finish-restore")
@@ -154,14 +159,14 @@ def test_three_backups_are_kept_and_other_files_stay(own_server, tmp_path):
     server.start()
     assert server.admin.status()["backup"]["files"] == [str(files[-1])]
     files += back_up(server)
-    assert set(folder.iterdir()) == {*files, *foreign} and not files_on_disks(server)
+    assert files_in(folder) == {*files, *foreign} and not files_on_disks(server)
 
     assert server.stop() == 0
     server.settings = {"CAIRN_BACKUP_TO": str(tmp_path / "second")}
     # This server may be a clone of the machine, whose original needs the first folder.
     server.start()
     moved = [back_up(server)[0] for _ in range(4)]
-    assert set((tmp_path / "second").iterdir()) == set(moved[1:]) and set(folder.iterdir()) == {*files, *foreign}
+    assert files_in(tmp_path / "second") == set(moved[1:]) and files_in(folder) == {*files, *foreign}
 
 
 def test_a_restored_copy_leaves_the_backups_of_the_original_in_a_shared_folder(own_server, tmp_path):
@@ -172,7 +177,7 @@ def test_a_restored_copy_leaves_the_backups_of_the_original_in_a_shared_folder(o
     assert str(original[1]) in restore(server, folder).stdout.decode()
     server.start().admin.show("metadata", "finish-restore")
     own = [back_up(server)[0] for _ in range(4)]
-    assert set(folder.iterdir()) == {*original, *own[1:]}
+    assert files_in(folder) == {*original, *own[1:]}
 
 
 def test_a_restore_does_not_take_the_backup_of_a_copy_for_the_newest_one(own_server, tmp_path):
@@ -186,7 +191,8 @@ def test_a_restore_does_not_take_the_backup_of_a_copy_for_the_newest_one(own_ser
     expected |= put_all(server.start(), BUCKET, [("only in the original", MIB)])
     (own,) = back_up(server)
     try:
-        (foreign,) = back_up(copy.start())
+        copy.start().admin.command("metadata", "reclaim-backups", "--yes")
+        (foreign,) = back_up(copy)
     finally:
         copy.close()
     lose_metadata(server)
@@ -194,6 +200,87 @@ def test_a_restore_does_not_take_the_backup_of_a_copy_for_the_newest_one(own_ser
     assert refused.returncode == 1 and all(str(file) in refused.stderr.decode() for file in (own, foreign))
     restore(server, own)
     assert_all_read(server.start(), BUCKET, expected)
+
+
+def is_skipped(server):
+    return server.admin.show("job", "run", "backup", "--wait")["progress"].get("requests skipped", 0) > 0
+
+
+def contests(server):
+    return [line["text"] for line in server.admin.status()["problems"] if line["kind"] == "contested"]
+
+
+class Clone:
+    """Runs a server and its clone in turns at the same paths, as two machines would run them."""
+
+    def __init__(self, server):
+        self.server, self.disk = server, server.disks()[0]
+        self.aside = self.disk.with_name("aside")
+        assert server.stop() == 0
+        run(["cp", "-a", "--sparse=always", self.disk, self.aside])
+        server.start()
+
+    def switch(self):
+        assert self.server.stop() == 0
+        between = self.disk.rename(self.disk.with_name("between"))
+        self.aside.rename(self.disk)
+        between.rename(self.aside)
+        self.server.start()
+
+
+def test_a_clone_changes_nothing_in_a_place_that_its_original_has_used_since(own_server, tmp_path):
+    server, folder = own_server, tmp_path / "shared"
+    start_filled(server, 1, folder)
+    files = [back_up(server)[0] for _ in range(3)]
+    clone = Clone(server)
+    files = files[1:] + back_up(server)
+    clone.switch()
+    skipped = is_skipped(server)
+    assert files_in(folder) == set(files) and skipped
+    assert "reclaim-backups" in contests(server)[0]
+
+    # The original stops too, until an operator chooses it.
+    clone.switch()
+    assert is_skipped(server) and contests(server)
+    refused = server.admin.command("metadata", "reclaim-backups", check=False)
+    assert refused.returncode == 1 and b"can then write no backups there" in refused.stdout and contests(server)
+    follow(server, "reclaim-backups", {"reclaim-backups": "reclaim-backups --yes"})
+    files = files[1:] + back_up(server)
+    assert files_in(folder) == set(files) and not contests(server)
+    assert server.admin.show("metadata", "reclaim-backups") == {"contest": None, "reclaimed": False}
+
+    # The clone goes on once it has a place of its own.
+    server.settings = {"CAIRN_BACKUP_TO": str(tmp_path / "own")}
+    clone.switch()
+    assert back_up(server)[0].parent == tmp_path / "own" and not contests(server)
+    assert files_in(folder) == set(files)
+
+
+def test_a_clone_that_writes_first_leaves_the_newest_backups_and_is_stopped_by_its_original(own_server, tmp_path):
+    server, folder = own_server, tmp_path / "shared"
+    start_filled(server, 1, folder)
+    inherited = [back_up(server)[0] for _ in range(3)]
+    clone = Clone(server)
+    for _ in range(3):
+        back_up(server)
+    files = files_in(folder)
+    assert files > set(inherited[1:])
+    for _ in ("the original", "the clone"):
+        clone.switch()
+        assert is_skipped(server) and contests(server) and files_in(folder) == files
+
+
+def test_the_end_of_a_restore_from_an_older_backup_offers_to_reclaim_the_place(own_server, tmp_path):
+    server, folder = own_server, tmp_path / "shared"
+    start_filled(server, 1, folder)
+    (older,) = back_up(server)
+    back_up(server)
+    lose_metadata(server)
+    restore(server, older)
+    assert b"reclaim-backups" in server.start().admin.command("metadata", "check-restore").stdout
+    assert "finish-restore" in server.admin.refusal("metadata", "reclaim-backups", "--yes")
+    server.admin.command("metadata", "finish-restore", "--reclaim")
+    assert not is_skipped(server) and not contests(server)
 
 
 def test_a_restore_passes_over_an_older_backup_from_a_clock_that_was_ahead(own_server):
@@ -257,7 +344,8 @@ def test_backups_go_to_a_bucket_of_a_remote(own_server, tmp_path):
         files += back_up(server)
         keys = [f"east/{file.name}" for file in files]
         listed = {entry["Key"]: entry for entry in s3.list_objects_v2(Bucket="backups")["Contents"]}
-        assert listed.keys() == {*keys[1:], "east/foreign.backup"} and not about_backups(server, "problems")
+        owner = f"east/.cairn-{server.admin.status()['cluster']}.owner"
+        assert listed.keys() == {*keys[1:], "east/foreign.backup", owner} and not about_backups(server, "problems")
         assert listed[keys[-1]]["ETag"].endswith('-2"'), "the last backup has two parts"
         s3.download_file("backups", keys[-1], tmp_path / "fetched")
     finally:
@@ -283,7 +371,7 @@ def test_a_backup_without_room_or_without_its_device_is_a_problem(own_server, tm
         # This backup would fit on the device, but not beside the reserve of 2 MiB. That shows only while it is written.
         add_inline_objects(server, 105)
         assert "does not fit beside the reserve" in failure_of_backup(server)
-        assert set(device.path.iterdir()) == set(kept)
+        assert files_in(device.path) == set(kept)
     finally:
         device.close()
     assert "nothing is mounted on" in failure_of_backup(server)
@@ -353,7 +441,7 @@ def test_a_cluster_backs_up_before_its_upgrade_is_finished(own_cluster, tmp_path
     folder.parent.mkdir()
     assert b"the metadata is backed up" in upgrade_command(cluster, "finish").stdout
     assert upgrade_status(cluster)["is_finished"]
-    assert cluster.admin.status()["backup"]["files"] == [str(file) for file in folder.iterdir()] != []
+    assert cluster.admin.status()["backup"]["files"] == [str(file) for file in files_in(folder)] != []
 
 
 def test_the_command_says_what_a_backup_lacks_and_replaces_only_a_backup(own_server, tmp_path):

@@ -8,7 +8,7 @@ use cairn_config::{Role, keys_of};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
 use crate::examples::with_examples;
-use crate::{admin, auth_proxy, compartment, completions, migrate};
+use crate::{admin, auth_proxy, compartment, completions, migrate, rehearsal};
 
 pub(crate) fn run() -> Result<()> {
     let matches = command().get_matches();
@@ -24,7 +24,7 @@ pub(crate) fn run() -> Result<()> {
         ("completions", matches) => completions::run(matches, command()),
         (role, matches) => {
             let role = role_named(role).expect("every other subcommand is a role");
-            cairn_process::run(role, &resolve(role, matches)?)
+            cairn_process::run(role, &resolve(role, matches)?, rehearsal::ordered(matches))
         }
     }
 }
@@ -58,7 +58,12 @@ fn role_command(role: Role) -> Command {
         Role::Replicator => "Runs a replicator, which does the work of replication, lifecycle rules and tiers",
     };
     let keys = keys_of(role).filter(|key| key.has_flag(role));
-    Command::new(role.name()).about(about).arg(file_argument()).args(keys.map(|key| {
+    let flags = match role {
+        Role::Server => vec![rehearsal::flag(), rehearsal::cloned_machine_flag()],
+        Role::Metadata => vec![rehearsal::flag()],
+        Role::Storage | Role::Gateway | Role::Replicator => Vec::new(),
+    };
+    Command::new(role.name()).about(about).arg(file_argument()).args(flags).args(keys.map(|key| {
         // The help names the environment variable, but clap does not read it. `cairn_config::resolve` reads it, and is thus
         // the only place that decides whether a flag, a variable or the file wins.
         let help = match key.default {

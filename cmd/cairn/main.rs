@@ -12,6 +12,7 @@ mod examples;
 mod migrate;
 #[cfg(test)]
 mod reference_page;
+mod rehearsal;
 mod s3_endpoint;
 
 use std::process::ExitCode;

@@ -44,10 +44,11 @@ pub use procedures::{
     ClusterKeyState, EndOldSessions, KeyChanger, ShowClusterKey,
 };
 pub use procedures::{
-    AddMetadataNode, CheckRestore, CollectNow, ContestedKind, ContestedPartner, FinishRestore, JobLine, JobList,
-    ListJobs, LostLine, MetadataNodes, MetadataPlace, PauseJob, ProcedureError, ProcessParts, ReadBackup,
-    RemoveMetadataNode, RestoreOutlook, RestoreReport, ResumeJob, RunJob, ShowRestoreOutlook, Verify,
+    AddMetadataNode, CheckRestore, CollectNow, FinishRestore, IncompleteBucket, JobLine, JobList, ListJobs, LostLine,
+    MetadataNodes, MetadataPlace, PauseJob, ProcedureError, ProcessParts, ReadBackup, RemoveMetadataNode,
+    RestoreOutlook, RestoreReport, ResumeJob, RunJob, ShowRestoreOutlook, StandingRule, Verify,
 };
+pub use procedures::{BackupPlaceOwner, ReclaimBackups};
 pub use route::AdminOperation;
 pub use router::AdminRouter;
 pub use status::{

@@ -38,6 +38,11 @@ pub fn partial_name(name: &str) -> String {
     format!("{name}.partial")
 }
 
+/// Returns the name of the record that says which cluster with this id writes its backups to a place.
+pub fn owner_name(cluster: ClusterId) -> String {
+    format!(".cairn-{cluster}.owner")
+}
+
 /// Returns the backups in these data directories and in those that were added by command, the newest first.
 pub fn in_data_directories(data: &[PathBuf]) -> Vec<BackupFile> {
     let added = data.iter().flat_map(|directory| added_directories(directory).unwrap_or_default());

@@ -17,6 +17,7 @@
 //! removed      in a metadata node: a version number of this list, then the names of removed nodes, one on each line
 //! given-up-below  in a storage node: a node id; a restore has excluded all metadata nodes with lower ids
 //! format       the format number of the data, and the name of a release that can read it (see `release.rs`)
+//! rehearsal    marks a copy for a rehearsal, which changes nothing outside itself
 //! claim        16 random bytes by which the cluster recognises the directory, even before it is used as a disk
 //! node         16 random bytes by which the cluster recognises the process; all its directories have a copy
 //! added        the directories that `cairn admin disk add` gave to the process, one on each line
@@ -64,6 +65,7 @@ const REVOKED: &str = "revoked";
 const GIVEN_UP: &str = "given-up";
 const GIVEN_UP_BELOW: &str = "given-up-below";
 const REMOVED: &str = "removed";
+const REHEARSAL: &str = "rehearsal";
 const CLAIM: &str = "claim";
 const NODE: &str = "node";
 const ADDED: &str = "added";
@@ -76,6 +78,7 @@ pub const OWN_NAMES: &[&str] = &[
     METADATA,
     ROWS,
     FORMAT_FILE,
+    REHEARSAL,
     CLAIM,
     NODE,
     ADDED,
@@ -137,6 +140,21 @@ pub fn engine(directory: &Path, folder: &str) -> PathBuf {
 /// Returns whether a metadata member was ever made in a directory.
 pub fn has_metadata(directory: &Path) -> Result<bool> {
     Ok(files::try_exists(&directory.join(METADATA).join("metadata.identity"))?)
+}
+
+/// Returns whether a directory is marked as a copy for a rehearsal.
+pub fn is_rehearsal(directory: &Path) -> Result<bool> {
+    Ok(files::try_exists(&directory.join(REHEARSAL))?)
+}
+
+/// Durably marks a directory as a copy for a rehearsal. Also locks the older releases out, which would ignore the mark.
+pub fn mark_rehearsal(directory: &Path) -> Result<()> {
+    if !is_rehearsal(directory)? {
+        let text = "This directory is a copy for a rehearsal. Without this file, the copy would act as the real \
+                    cluster, and could delete that cluster's data on tiers and in other regions.\n";
+        credentials::write_private(&directory.join(REHEARSAL), text)?;
+    }
+    release::mark_directory(directory, &release::own().info())
 }
 
 /// Returns the last known addresses of the other metadata nodes.

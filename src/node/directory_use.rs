@@ -39,6 +39,8 @@ pub struct ExaminedDirectory {
     pub revoked: BTreeSet<Serial>,
     /// Whether the directory has metadata of format 0.
     pub needs_conversion: bool,
+    /// Whether the directory is marked as a copy for a rehearsal.
+    pub is_rehearsal: bool,
 }
 
 /// How a process came to know about a directory.
@@ -96,6 +98,7 @@ impl ExaminedDirectory {
             given_up_below: NodeId(0),
             revoked: BTreeSet::new(),
             needs_conversion: false,
+            is_rehearsal: false,
         }
     }
 

@@ -39,6 +39,7 @@ use super::open_member::MemberOpener;
 use super::platform::Sizes;
 use super::process::{Process, Stop};
 use super::registered_node::register_node;
+use super::rehearsal::{self, Rehearsal};
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::upgrade::{self, Participant};
 use super::{marker, member_changes, root_pair_copies, weak_secrets};
@@ -55,7 +56,7 @@ pub async fn start_server(process: Process, config: ServerConfig) -> Result<Stop
     let root = credentials::configured_even_if_weak(&config.root);
     // Check the ports and the directories before anything is written to a directory.
     let mut listeners = Listeners::bind(&process, &config.common, &config.s3).await?;
-    let mut data = examine(&config.data).await?;
+    let mut data = rehearsal::examine_server(&config.data, process.rehearsal).await?;
     let is_first = is_first_start(&data)?;
     if is_first {
         marker::check_may_create(&config)?;
@@ -184,6 +185,9 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after, backups };
     upgrade::watch(&context, &process.platform, &members.client, server);
     announce(&config, &cluster, &readable, console_url.as_deref());
+    if members.opener.settings.is_rehearsal {
+        tracing::warn!("{}", Rehearsal::WARNING);
+    }
     let completing = context.tasks.child();
     completing.spawn(
         "metadata members",

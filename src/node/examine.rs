@@ -125,6 +125,7 @@ async fn read(directory: &Path, origin: Origin) -> Result<ExaminedDirectory> {
         given_up_below: directories::known_given_up_below(directory)?,
         revoked: directories::known_refusals(directory)?.revoked,
         needs_conversion: format0::is_due(directory),
+        is_rehearsal: directories::is_rehearsal(directory)?,
         ..ExaminedDirectory::new(directory, origin, content)
     })
 }

@@ -188,10 +188,11 @@ impl Members {
     /// Opens the members of an existing cluster, and waits until the root shard answers. There is no time limit: if
     /// most members are missing, this waits until enough of their disks are mounted.
     pub(super) async fn open(
-        opener: MemberOpener,
+        mut opener: MemberOpener,
         data: &[ExaminedDirectory],
         running: &RunningMembers,
     ) -> Result<(Arc<Self>, ClusterRow)> {
+        opener.settings.is_rehearsal = data.iter().any(|one| one.is_rehearsal);
         let cluster = data.iter().find_map(ExaminedDirectory::cluster).context("no directory holds a Cairn disk")?;
         let members = Self::new(opener, running, cluster);
         make_space_on_all(data).await;

@@ -26,6 +26,7 @@ use super::lost_majority::{SteadyMessage, cluster_advice};
 use super::open_member::{MemberOpener, OpenMember, set_aside};
 use super::platform::MetadataPort;
 use super::process::{Process, Stop};
+use super::rehearsal::{self, Rehearsal};
 use super::status::{ClusterStatus, ShardsInNeed, ask_metadata, metadata_obstacle};
 use super::trust::Trust;
 use super::upgrade::{self, Participant};
@@ -49,6 +50,12 @@ pub async fn start(mut process: Process, config: MetadataConfig) -> Result<Stop>
     in_directory(&config.data, directories::refuse_minio_data).await?;
     in_directory(&config.data, release::check_directory).await?;
     let admin_listener = AdminListener::bind(&context, &config.common, process.credentials()).await?;
+    if process.rehearsal.is_some() {
+        rehearsal::mark_metadata_node(&context, &trust, &config).await?;
+    }
+    if in_directory(&config.data, directories::is_rehearsal).await? {
+        tracing::warn!("{}", Rehearsal::WARNING);
+    }
     let mut opener = MemberOpener::new(&context, config.members, &process.platform.sizes());
     opener.settings.zone.clone_from(&config.zone);
     let client = MetadataClient::new(context.clone(), opener.directory.clone());

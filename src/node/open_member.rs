@@ -76,6 +76,7 @@ impl MemberOpener {
     /// the cluster.
     pub(super) async fn open(&self, path: &Path) -> Result<OpenMember> {
         let budget = self.budget.clone();
+        let joins_rehearsal = self.settings.is_rehearsal;
         let files = in_directory(path, move |path| {
             release::check_directory(path)?;
             anyhow::ensure!(
@@ -89,14 +90,22 @@ impl MemberOpener {
                 directories::RESTORING
             );
             let disk = directories::open(path, directories::METADATA)?;
+            let is_rehearsal = joins_rehearsal || directories::is_rehearsal(path)?;
+            if is_rehearsal {
+                directories::mark_rehearsal(path)?;
+            }
             let rows = directories::engine(path, directories::ROWS);
             let engine = files::open_engine(&rows, KvProfile::Metadata, &budget);
-            Ok((disk, engine.with_context(|| format!("cannot open {}", rows.display()))?, folder_id(path)?))
+            let engine = engine.with_context(|| format!("cannot open {}", rows.display()))?;
+            Ok((disk, engine, folder_id(path)?, is_rehearsal))
         });
-        let (disk, engine, folder) = files.await?;
+        let (disk, engine, folder, is_rehearsal) = files.await?;
         let space = disk.space().await.context("cannot read the size of the device")?;
-        let settings =
-            NodeSettings { log_reserve_bytes: kv::reserve_bytes(space.total_bytes), ..self.settings.clone() };
+        let settings = NodeSettings {
+            log_reserve_bytes: kv::reserve_bytes(space.total_bytes),
+            is_rehearsal,
+            ..self.settings.clone()
+        };
         let kv = Arc::clone(&engine);
         let parts = NodeParts { context: self.context.clone(), disk, kv, directory: self.directory.clone() };
         let node = MetadataNode::open(parts, settings).await;

@@ -15,6 +15,7 @@ use cairn_types::Role;
 
 use super::members::RunningMembers;
 use super::platform::Platform;
+use super::rehearsal::Rehearsal;
 use super::trust::Trust;
 
 /// The parts of a process that every role gets when it starts.
@@ -25,6 +26,8 @@ pub struct Process {
     /// The role adds its metadata members here, so that they are stopped even if the role fails to start.
     pub metadata: RunningMembers,
     pub before_serving: Vec<Box<dyn BeforeServing>>,
+    /// The flag `--rehearsal` of a server or a metadata node.
+    pub rehearsal: Option<Rehearsal>,
     /// `None` in `cairn server`, which has no connections to other processes.
     trust: Option<Trust>,
     /// The key `name` of an earlier release.
@@ -39,6 +42,7 @@ impl Process {
             readiness: Readiness::default(),
             metadata: RunningMembers::default(),
             before_serving: Vec::new(),
+            rehearsal: None,
             trust: None,
             name,
         }

@@ -6,8 +6,10 @@
 //! member in that data directory. If the directory still holds the old member, that member can still start. It deletes
 //! `restoring` when it starts.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_admin_listener::backup_file::BackupReader;
@@ -19,6 +21,7 @@ use cairn_tls::Identity;
 use cairn_types::{NodeId, Role};
 
 use super::recover::{open_files, with_added_directories};
+use super::rehearsal::Rehearsal;
 use crate::{examine, member_profile, register};
 
 /// The arguments of the command.
@@ -28,6 +31,14 @@ pub struct RestoreOrder<'a> {
     pub name: Option<&'a String>,
     /// Whether existing metadata is moved aside.
     pub replaces: bool,
+    pub rehearsal: Option<Rehearsal>,
+}
+
+/// The outcome of a restore.
+pub struct Restored {
+    /// The id of the new member.
+    pub node: NodeId,
+    pub is_rehearsal: bool,
 }
 
 /// Returns the automatic backups for the disks in `data`, the newest first. Looks in `folder`, or else on those disks.
@@ -57,15 +68,22 @@ pub async fn find_backups(folder: Option<&Path>, data: &[PathBuf]) -> Result<Vec
     Ok(found.into_iter().map(|file| file.path).collect())
 }
 
-/// Makes the member, and returns its id.
+/// Makes the member.
 #[boxed]
 pub async fn restore(
     context: &Context,
     backup: BackupReader<Box<dyn BufRead + Send>>,
     order: &RestoreOrder<'_>,
-) -> Result<NodeId> {
-    let (&RestoreOrder { data, name, replaces }, header) = (order, backup.header.clone());
+) -> Result<Restored> {
+    let &RestoreOrder { data, name, replaces, rehearsal } = order;
+    let header = backup.header.clone();
     let (target, member) = choose_target(context, &header, data, name).await?;
+    let marking = Marking::choose(&header, order, &target).await?;
+    let data = &match rehearsal {
+        // The directories that were added by command belong to the original.
+        Some(Rehearsal::OtherPaths) => data.iter().map(std::path::absolute).collect::<Result<_, _>>()?,
+        Some(Rehearsal::ClonedMachine) | None => with_added_directories(data),
+    };
     files::create_dir_all(&target).with_context(|| format!("cannot create {}", target.display()))?;
     let _lock = files::try_lock(&target)
         .with_context(|| format!("cannot lock {}: is another restore running?", target.display()))?;
@@ -76,9 +94,13 @@ pub async fn restore(
             old.display()
         );
     }
-    let node = build(context, backup, &target, member).await?;
+    let node = build(context, backup, &target, member, marking.as_ref()).await?;
     // Call `old_members` again, because a process may have been started during the build.
-    for old in old_members(&header, data).await?.iter().chain([&target]) {
+    let old_members = old_members(&header, data).await?;
+    if let Some(Marking { rehearsal, directories }) = &marking {
+        rehearsal.mark(directories)?;
+    }
+    for old in old_members.iter().chain([&target]) {
         directories::rename_metadata(old, &format!("before-restore-{}", node.0))?;
     }
     // Delete the directory's list of removed nodes. The list belongs to the old metadata, and might contain the
@@ -92,7 +114,35 @@ pub async fn restore(
         files::sync_names(&target)?;
     }
     files::remove_dir_all(&target.join(RESTORING))?;
-    Ok(node)
+    Ok(Restored { node, is_rehearsal: marking.is_some() })
+}
+
+/// The directories that a restore marks as a rehearsal.
+struct Marking {
+    rehearsal: Rehearsal,
+    directories: Vec<PathBuf>,
+}
+
+impl Marking {
+    /// Returns `None` if neither the order, nor the backup, nor a directory speaks of a rehearsal.
+    async fn choose(header: &BackupHeader, order: &RestoreOrder<'_>, target: &Path) -> Result<Option<Self>> {
+        let examined = examine(order.data).await?;
+        let rehearsal = match order.rehearsal {
+            // The places in a rehearsal's own backup are those of the copy.
+            _ if header.is_rehearsal && examined.iter().any(|one| one.is_rehearsal) => Rehearsal::ClonedMachine,
+            Some(rehearsal) => rehearsal,
+            None if examined.iter().any(|one| one.is_rehearsal) => Rehearsal::ClonedMachine,
+            None if !header.is_rehearsal => return Ok(None),
+            None if header.is_server => bail!(
+                "the backup is of a rehearsal, but these disks are not: it would make this server a rehearsal FOR \
+                 GOOD. Name another backup. If the disks are a copy, add --rehearsal"
+            ),
+            None => Rehearsal::OtherPaths,
+        };
+        let mut directories = rehearsal.disks(&examined);
+        directories.push(target.to_owned());
+        Ok(Some(Self { rehearsal, directories }))
+    }
 }
 
 /// Returns the directory for the new member, and the values with which the member is registered in the cluster.
@@ -130,10 +180,10 @@ async fn choose_target(
 
 /// Returns the directories that hold a metadata member. Fails if a process is using one of them, or if one of them
 /// belongs to another cluster.
-async fn old_members(header: &BackupHeader, data: &[PathBuf]) -> Result<Vec<PathBuf>> {
+async fn old_members(header: &BackupHeader, data: &BTreeSet<PathBuf>) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
-    for directory in with_added_directories(data).into_iter().filter(|directory| is_folder(&directory.join(METADATA))) {
-        match read_identity(directories::open(&directory, METADATA)?.as_ref()).await {
+    for directory in data.iter().filter(|directory| is_folder(&directory.join(METADATA))) {
+        match read_identity(directories::open(directory, METADATA)?.as_ref()).await {
             Ok(None) => {}
             Ok(Some(identity)) if identity.cluster != header.cluster => bail!(
                 "the backup is of cluster {}, but {} has the metadata of cluster {}",
@@ -141,7 +191,7 @@ async fn old_members(header: &BackupHeader, data: &[PathBuf]) -> Result<Vec<Path
                 directory.display(),
                 identity.cluster
             ),
-            Ok(Some(_)) | Err(_) => found.push(directory),
+            Ok(Some(_)) | Err(_) => found.push(directory.clone()),
         }
     }
     Ok(found)
@@ -157,6 +207,7 @@ async fn build(
     mut backup: BackupReader<impl BufRead>,
     target: &Path,
     member: RestoredMember,
+    marking: Option<&Marking>,
 ) -> Result<NodeId> {
     let staging = target.join(RESTORING);
     let was_interrupted = files::exists(&staging);
@@ -164,9 +215,14 @@ async fn build(
         files::remove_dir_all(folder).with_context(|| format!("cannot delete {}", folder.display()))?;
     }
     let built: Result<NodeId> = async {
-        let mut restore = Restore::new(open_files(&staging)?, backup.header.clone());
+        let member_files = open_files(&staging)?;
+        let rows = Arc::clone(&member_files.kv);
+        let mut restore = Restore::new(member_files, backup.header.clone());
         while let Some(piece) = backup.next_piece()? {
             restore.add(piece).await?;
+        }
+        if let Some(Marking { rehearsal, directories }) = marking.filter(|_| backup.header.is_server) {
+            rehearsal.refuse_original(rows.as_ref(), directories).await?;
         }
         Ok(restore.finish(context, member).await?)
     }

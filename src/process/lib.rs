@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use cairn_config::{GatewayConfig, MetadataConfig, ReplicatorConfig, Resolved, Role, ServerConfig, StorageConfig};
-use cairn_node::{format0, gateway, metadata, replicator, start_server, storage};
+use cairn_node::{Process, Rehearsal, format0, gateway, metadata, replicator, start_server, storage};
 
 pub use exchange::{Answer, exchange};
 pub use frame::{SUPERVISED, run_client, run_process};
@@ -21,17 +21,21 @@ pub use inherited::LISTENERS;
 pub use platform::RealPlatform;
 
 /// Runs a role until it is told to stop.
-pub fn run(role: Role, resolved: &Resolved) -> Result<()> {
+pub fn run(role: Role, resolved: &Resolved, rehearsal: Option<Rehearsal>) -> Result<()> {
+    let ordered = |mut process: Process| {
+        process.rehearsal = rehearsal;
+        process
+    };
     match role {
         Role::Server => {
             let config = ServerConfig::from_resolved(resolved)?;
-            run_process(role, &config.common.clone(), async |process| start_server(process, config).await)
+            run_process(role, &config.common.clone(), async |process| start_server(ordered(process), config).await)
         }
         Role::Metadata => {
             // This comes before the other checks, because a configuration of format 0 lacks the certificates.
             resolved.list("data").iter().try_for_each(|directory| format0::refuse(directory.as_ref()))?;
             let config = MetadataConfig::from_resolved(resolved)?;
-            run_process(role, &config.common.clone(), async |process| metadata::start(process, config).await)
+            run_process(role, &config.common.clone(), async |process| metadata::start(ordered(process), config).await)
         }
         Role::Storage => {
             let config = StorageConfig::from_resolved(resolved)?;

@@ -9,11 +9,13 @@ use cairn_admin_listener::backup_file::BackupReader;
 use cairn_cluster::{cluster_key_argument, given_cluster_key};
 use cairn_directories::cluster_key::known_cluster_key;
 use cairn_model::ClusterKey;
-use cairn_node::restore::{RestoreOrder, find_backups, restore};
+use cairn_node::Rehearsal;
+use cairn_node::restore::{RestoreOrder, Restored, find_backups, restore};
 use cairn_runtime::production::OpenDiskError;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::backup::{file, file_argument};
+use crate::rehearsal;
 
 pub(super) fn command() -> Command {
     Command::new("restore")
@@ -30,6 +32,7 @@ pub(super) fn command() -> Command {
                 .action(ArgAction::SetTrue)
                 .help("move existing metadata aside instead of refusing"),
         )
+        .args([rehearsal::flag(), rehearsal::cloned_machine_flag()])
 }
 
 pub(super) fn run(matches: &ArgMatches, data: &[PathBuf]) -> Result<()> {
@@ -89,11 +92,19 @@ fn restore_from(
     let backup = BackupReader::open(input, key)?;
     let header = backup.header.clone();
     let process = if header.is_server { "the server" } else { "this node" };
-    let order = RestoreOrder { data, name: matches.get_one("name"), replaces: matches.get_flag("replace") };
-    let node = cairn_process::run_client(async |context| restore(&context, backup, &order).await);
-    let node = node.map_err(|error| with_advice(error, process))?;
+    let order = RestoreOrder {
+        data,
+        name: matches.get_one("name"),
+        replaces: matches.get_flag("replace"),
+        rehearsal: rehearsal::ordered(matches),
+    };
+    let restored = cairn_process::run_client(async |context| restore(&context, backup, &order).await);
+    let Restored { node, is_rehearsal } = restored.map_err(|error| with_advice(error, process))?;
     println!("metadata member {} has the metadata of cluster {} as of {}", node.0, header.cluster, header.taken);
     println!("keys and certificates that were revoked after that time work again: revoke them again");
+    if is_rehearsal {
+        println!("{}", Rehearsal::WARNING);
+    }
     let certificate = matches.get_one::<String>("name").map(|name| format!(" with the certificate of {name}"));
     println!("start {process}{}, then run `cairn admin metadata check-restore`", certificate.unwrap_or_default());
     Ok(())

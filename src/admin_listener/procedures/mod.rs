@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use crate::backup_file::BackupEncoder;
 
 mod backup;
+mod backup_place;
 mod cluster_key;
 mod collect;
 mod error;
@@ -23,6 +24,7 @@ mod outlook;
 mod verify;
 
 pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+pub use backup_place::{BackupPlaceOwner, ReclaimBackups};
 pub use cluster_key::{
     AddClusterKey, AdvanceKeyRotation, BeginKeyRotation, CancelKeyRotation, ClusterKeyLine, ClusterKeyPage,
     ClusterKeyState, EndOldSessions, KeyChanger, ShowClusterKey,
@@ -31,7 +33,7 @@ pub use collect::CollectNow;
 pub use error::ProcedureError;
 pub use job::{JobLine, JobList, ListJobs, PauseJob, ResumeJob, RunJob};
 pub use metadata_nodes::{AddMetadataNode, MetadataNodes, RemoveMetadataNode};
-pub use outlook::{ContestedKind, ContestedPartner, RestoreOutlook, ShowRestoreOutlook};
+pub use outlook::{IncompleteBucket, RestoreOutlook, ShowRestoreOutlook, StandingRule};
 pub use verify::Verify;
 
 /// The server's side of a procedure. The implementing type holds the parameters. A procedure can take hours, so the
@@ -58,6 +60,7 @@ pub struct ProcessParts {
     pub collector: Collector,
     pub objects: Objects,
     pub encoder: BackupEncoder,
+    pub backups: Arc<dyn BackupPlaceOwner>,
     pub metadata: MetadataPlace,
     pub model: Model,
     pub runner: Runner,

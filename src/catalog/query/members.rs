@@ -10,6 +10,8 @@ record! {
     pub struct ClusterState {
         /// The cluster; absent before it is created.
         1 => pub cluster: Option<ClusterRow>,
+        /// Whether the directory of the answering node is marked as a rehearsal. No row holds this fact.
+        50 => pub is_rehearsal: bool,
     }
 }
 

@@ -9,6 +9,7 @@ use cairn_model::encryption::{NewEncryption, shown_encryption};
 use cairn_objects::{PutRequest, ReplaceRequest, StageTarget, Staged};
 use cairn_policy::Action;
 use cairn_s3::checksum::ObjectChecksum;
+use cairn_s3::header::keep_client_key;
 use cairn_s3::operation::{CopyMetadata, CopyObject, CopyObjectOutput, CopyTags, SelfCopy};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -221,9 +222,13 @@ struct Copied {
 
 impl Attempt<'_> {
     /// Returns whether the bytes of an object that is copied onto itself are in the pool of the copy's class.
-    async fn is_in_pool(&self, bucket: &AuthorisedBucket) -> Result<bool, CallFailure> {
-        let (order, class) = (self.found.version().order, self.meta(bucket).class);
-        Ok(bucket.objects().is_in_pool(&bucket.view(), &self.copy.key, order, class).await?)
+    async fn is_in_pool(&self, bucket: &AuthorisedBucket) -> Result<bool, S3Error> {
+        let (order, class) = (self.found.version().order, self.meta(bucket)?.class);
+        Ok(bucket
+            .objects()
+            .is_in_pool(&bucket.view(), &self.copy.key, order, class)
+            .await
+            .map_err(CallFailure::from)?)
     }
 
     /// Gives the source new metadata, and leaves its bytes in place.
@@ -233,7 +238,7 @@ impl Attempt<'_> {
             key: self.copy.key.clone(),
             precondition: self.copy.precondition.clone(),
             source: version.order,
-            meta: ObjectMeta { encryption: version.meta.encryption.clone(), ..self.meta(bucket) },
+            meta: ObjectMeta { encryption: version.meta.encryption.clone(), ..self.meta(bucket)? },
         };
         let guard = self.copy.settings.overwrite;
         let published = retry_on_change!(bucket, async {
@@ -272,7 +277,7 @@ impl Attempt<'_> {
         let request = PutRequest {
             key: self.copy.key.clone(),
             precondition: self.copy.precondition.clone(),
-            meta: ObjectMeta { encryption: encryption.map(|new| new.row), ..self.meta(bucket) },
+            meta: ObjectMeta { encryption: encryption.map(|new| new.row), ..self.meta(bucket)? },
             checksum: None,
         };
         let stored = (!self.found.is_foreign()).then(|| self.found.version());
@@ -309,7 +314,7 @@ impl Attempt<'_> {
             account: bucket.caller_account(),
             bucket: bucket.pin(),
             key: self.copy.key.clone(),
-            class: self.meta(bucket).class,
+            class: self.meta(bucket)?.class,
             length: Some(size),
             checksum: self.copy.checksum_algorithm.or(source_algorithm),
             seal: seal_for_object(encryption),
@@ -323,12 +328,13 @@ impl Attempt<'_> {
         Ok(if source.kind == VersionKind::Appendable { staged.appendable() } else { staged })
     }
 
-    /// Returns the metadata of the copy: from the source or from the request, as the request says.
-    fn meta(&self, bucket: &AuthorisedBucket) -> ObjectMeta {
+    /// Returns the metadata of the copy: from the source or from the request, as the request says. A key with which a
+    /// client has encrypted the bytes goes with the bytes, also through a symlink.
+    fn meta(&self, bucket: &AuthorisedBucket) -> Result<ObjectMeta, S3Error> {
         let copy = self.copy;
         let owner = &self.protection.writer;
         let source = &self.found.named().version().meta;
-        let base = match &copy.metadata {
+        let mut base = match &copy.metadata {
             CopyMetadata::Replace { headers, user_metadata } => {
                 meta_of_headers(owner, headers.clone(), user_metadata.clone())
             }
@@ -340,11 +346,12 @@ impl Attempt<'_> {
                 ..ObjectMeta::default()
             },
         };
+        base.user = keep_client_key(base.user, &self.found.version().meta.user)?;
         let tags = match &copy.tags {
             CopyTags::Copy => TagSet::from_stored(source.tags.clone()),
             CopyTags::Replace(tags) => tags.clone(),
         };
         let symlink_target = source.symlink_target.clone().filter(|_| self.is_update);
-        with_settings(bucket, ObjectMeta { symlink_target, ..base }, tags, &copy.settings)
+        Ok(with_settings(bucket, ObjectMeta { symlink_target, ..base }, tags, &copy.settings))
     }
 }

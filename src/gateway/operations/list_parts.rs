@@ -8,6 +8,7 @@ use cairn_model::log_and_convert;
 use cairn_objects::{ObjectError, checksum_value, decrypt_part_checksums};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
+use cairn_s3::header::UserMetadata;
 use cairn_s3::operation::{ListParts, ListPartsOutput, PartEntry};
 use cairn_s3::range::PartNumber;
 
@@ -55,6 +56,7 @@ impl Serve for ListParts {
             owner: owners.show(&upload.meta.owner),
             checksum: upload_checksum(upload.checksum.as_ref()),
             storage_class: upload.meta.class,
+            user_metadata: UserMetadata::from_pairs(upload.meta.user.clone()),
             parts,
             // A request for zero parts is never truncated: a client that asks for the next page would never advance.
             is_truncated: page.more && self.max_parts > 0,

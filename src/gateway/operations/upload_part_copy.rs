@@ -7,6 +7,7 @@ use cairn_model::encryption::{check_same_encryption, shown_encryption};
 use cairn_objects::{PutPart, StageTarget};
 use cairn_policy::Action;
 use cairn_s3::S3Error;
+use cairn_s3::header::check_part_source;
 use cairn_s3::operation::{UploadPartCopy, UploadPartCopyOutput};
 use cairn_s3::range::ByteRange;
 
@@ -57,6 +58,7 @@ async fn copy_part(
     bucket.check_followed_source(&source).await?;
     let source = unlocked(&exchange, source, copy.source_customer_key.as_ref()).await?;
 
+    check_part_source(&upload.meta.user, &source.version().meta.user)?;
     let encryption = upload.meta.encryption.as_ref();
     check_same_encryption(encryption, &copy.encryption)?;
     let seal = seal_for_part(&exchange, encryption, copy.encryption.customer_key()).await?;

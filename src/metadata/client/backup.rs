@@ -32,6 +32,8 @@ record! {
         4 => pub sources: Vec<BackupSource>,
         /// Whether the cluster is a `cairn server`.
         5 => pub is_server: bool,
+        /// Whether the cluster is a rehearsal. A cluster that is restored from this backup is one too.
+        6 => pub is_rehearsal: bool,
     }
 }
 
@@ -64,6 +66,7 @@ impl MetadataClient {
     pub async fn begin_backup(&self, deadline: Instant) -> Result<BackupHeader, MetadataError> {
         let no_cluster = MetadataError::Unavailable { shard: ShardId::ROOT };
         let cluster = self.cluster_row(deadline).await?.ok_or(no_cluster)?.cluster;
+        let is_rehearsal = self.is_rehearsal(deadline).await?;
         let map = self.refresh_shard_map(deadline).await?;
         let (id, taken) = (self.context().entropy.u64(), self.context().clock.wall());
         for _ in 0..BACKUP_ATTEMPTS_MAX {
@@ -74,7 +77,7 @@ impl MetadataClient {
             let checks = join_all(sources.iter().copied().map(check)).await;
             if checks.into_iter().all(|check| check.is_ok_and(|answer| !answer.has_sealed_bucket)) {
                 sources.insert(0, root);
-                return Ok(BackupHeader { id, cluster, taken, sources, ..BackupHeader::default() });
+                return Ok(BackupHeader { id, cluster, taken, sources, is_rehearsal, ..BackupHeader::default() });
             }
         }
         Err(MetadataError::Busy { shard: ShardId::ROOT })

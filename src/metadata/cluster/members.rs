@@ -20,6 +20,11 @@ pub enum MemberError {
         #[source]
         source: ServiceError,
     },
+    #[error(
+        "only one of the cluster and metadata node {0} is a rehearsal. Start a new node of a rehearsal with \
+         --rehearsal, and a new node of a real cluster with an empty directory"
+    )]
+    Rehearsal(NodeId),
     #[error("there is no cluster yet")]
     NoCluster,
     #[error("shard {} would be left with too few voters: add a node first", shard.0)]
@@ -36,7 +41,7 @@ impl HasKind for MemberError {
         match self {
             Self::Join { source, .. } => source.kind(),
             Self::NoCluster => ErrorKind::NotFound,
-            Self::LastVoters { .. } => ErrorKind::Conflict,
+            Self::LastVoters { .. } | Self::Rehearsal(_) => ErrorKind::Conflict,
             Self::Unfinished { .. } => ErrorKind::Busy,
             Self::Map(source) => source.kind(),
         }
@@ -51,6 +56,9 @@ pub async fn add_member(client: &MetadataClient, node: NodeId, deadline: Instant
     let cluster = cluster_row(client, deadline).await?;
     let failed = |source| MemberError::Join { node, source };
     let service = client.directory().get(node).ok_or(ServiceError::Unreachable).map_err(failed)?;
+    if service.status(deadline).await.map_err(failed)?.is_rehearsal != client.is_rehearsal(deadline).await? {
+        return Err(MemberError::Rehearsal(node));
+    }
     let given_up_below = cluster.restore.map(|restore| restore.node).unwrap_or_default();
     let call = JoinClusterCall { cluster: cluster.cluster, node, given_up_below, ..JoinClusterCall::default() };
     service.join(call, deadline).await.map_err(failed)?;

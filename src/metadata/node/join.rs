@@ -58,6 +58,9 @@ impl Node {
     /// *given up* (declared lost for good), because several such members could return together and elect a second
     /// leader.
     pub(super) async fn record_hello(&self, call: HelloCall) -> Result<HelloAnswer, ServiceError> {
+        if call.is_rehearsal != self.settings.is_rehearsal {
+            return Err(ServiceError::Foreign);
+        }
         // Renewals are frequent, so they must not queue behind a slow sync. Their sender ignores the answer.
         if call.renewals > call.renewals_at_start && self.log.note_renewal(GenerationRecord::from(&call)) {
             return Ok(HelloAnswer::default());

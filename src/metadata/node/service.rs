@@ -42,12 +42,13 @@ impl Node {
 impl MetadataService for Node {
     async fn submit(&self, shard: ShardId, command: Arc<Command>, deadline: Instant) -> Result<Reply, ServiceError> {
         let span = Span::step("commit command").with_number("cairn.shard", shard.0);
+        self.check_knows_rehearsals(&command)?;
         span.run(self.running(shard)?.submit(self, &command, deadline)).await
     }
 
     async fn query(&self, shard: ShardId, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError> {
         let span = Span::step("answer query").with_number("cairn.shard", shard.0);
-        span.run(self.running(shard)?.query(query, deadline)).await
+        span.run(self.running(shard)?.query(query, deadline)).await.map(|answered| self.with_rehearsal_mark(answered))
     }
 
     async fn renew(&self, mut call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError> {

@@ -35,6 +35,8 @@ pub struct NodeSettings {
     pub zone: String,
     /// The release that the node acts as. Only tests change it.
     pub release: Release,
+    /// Whether the node's directory is a copy for a rehearsal.
+    pub is_rehearsal: bool,
 }
 
 impl Default for NodeSettings {
@@ -53,6 +55,7 @@ impl Default for NodeSettings {
             copies: MetadataCopies::Auto,
             zone: String::new(),
             release: Release::Current,
+            is_rehearsal: false,
         }
     }
 }

@@ -35,6 +35,7 @@ impl Node {
             is_log_slow: self.log.writes().is_slow(),
             is_log_stuck: self.log.writes().current_wait() >= DURABLE_WAIT_MAX,
             zone: self.settings.zone.clone(),
+            is_rehearsal: self.settings.is_rehearsal,
             metadata_copies: self.settings.copies,
             rows_bytes: self.space.rows_bytes(),
             room_bytes: self.space.room_bytes(),

@@ -145,6 +145,8 @@ record! {
         132 => pub rows_bytes: u64,
         /// Free bytes on the node's device beyond its reserve; 0 until they are measured.
         133 => pub room_bytes: u64,
+        /// Whether the node's directory is a copy for a rehearsal.
+        140 => pub is_rehearsal: bool,
     }
 }
 

@@ -102,6 +102,28 @@ impl Folder {
         self.run(move |_| Ok(files::try_exists(&path)?)).await
     }
 
+    /// Returns `None` if the file or the folder is missing.
+    pub(super) async fn read(&self, name: &str) -> Result<Option<Vec<u8>>> {
+        let path = self.path.join(name);
+        self.run(move |_| match files::read(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            read => Ok(Some(read?)),
+        })
+        .await
+    }
+
+    /// Durably replaces a small file as a whole.
+    pub(super) async fn replace(&self, name: &str, bytes: Bytes) -> Result<()> {
+        let partial = self.path.join(partial_name(name));
+        self.run(move |_| {
+            // A crash may have left the file.
+            let _ = files::remove_file(&partial);
+            Ok(files::write(&partial, &bytes, WriteMode::NewPrivate)?)
+        })
+        .await?;
+        self.publish(name).await
+    }
+
     /// Removes a file. Returns `false` if there was none.
     pub(super) async fn remove(&self, name: &str) -> Result<bool> {
         let path = self.path.join(name);

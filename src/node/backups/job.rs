@@ -69,6 +69,12 @@ impl ProblemSource for Backups {
         if listed.is_restoring() {
             return Ok(vec![Problem::notice(KIND, "automatic backups wait until the restore is finished")]);
         }
+        if self.has_named_place() && self.model.metadata().is_rehearsal(inquiry.deadline).await? {
+            return Ok(vec![Problem::notice(
+                KIND,
+                "a rehearsal writes no backups to the place that `backup-to` names",
+            )]);
+        }
         let job = inquiry.job.as_ref();
         let of_job = job.filter(|job| job.is_failing).and_then(|job| Some(job.last_failure.as_ref()?.message.clone()));
         let failure = of_job.or_else(|| self.upgrade_attempt.lock().as_ref()?.1.clone());

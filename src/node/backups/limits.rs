@@ -13,6 +13,19 @@ pub(super) const KEPT: usize = 3;
 /// Entries in the list of backups. Beyond [`KEPT`], the list has files that could not be removed yet.
 pub(super) const LISTED_MAX: usize = 32;
 
+/// Pairs of a gateway and a place whose marks the list keeps.
+pub(super) const CLAIMS_MAX: usize = 32;
+
+/// Marks that are kept for one such pair: the found one, the next one, and two of calls that may still be under way.
+pub(super) const MARKS_MAX: usize = 4;
+
+/// Size of an owner record, in bytes.
+pub(super) const OWNER_BYTES_MAX: usize = 4_096;
+
+/// Time in which a running original notices a copy's mark, and contests the place. It looks once in each [`PAUSE`], or
+/// [`RETRY_PAUSE`]. Until then, a process removes at most one of the backups that it has inherited.
+pub(super) const OBJECTION_WAIT: Duration = Duration::from_mins(10);
+
 /// Data directories of `cairn server` that get a copy.
 pub(super) const COPIES_MAX: usize = 2;
 

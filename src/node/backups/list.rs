@@ -5,12 +5,17 @@ use cairn_catalog::rows::ClusterRestore;
 use cairn_types::record::record;
 use cairn_types::{FormatNumber, NodeId, UnixMillis};
 
+use super::claims::Claim;
 use super::limits::{CLOCK_SLACK, INTERVAL, KEPT, LISTED_MAX};
 
 record! {
     pub struct BackupList {
         /// In the order in which the backups began. No clock decides which backups are the last ones.
         1 => pub backups: Vec<ListedBackup>,
+        /// The marks that this cluster may have left in owner records. The last used claim is the last one.
+        2 => pub claims: Vec<Claim>,
+        /// The value of `backup-to` at which this cluster last found another cluster's mark.
+        3 => pub contested: String,
     }
 }
 

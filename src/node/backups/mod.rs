@@ -2,16 +2,19 @@
 //!
 //! # Invariants
 //! A file is removed only if the list in the metadata names it. A complete backup is removed only after three later
-//! ones are complete. During an unfinished restore, nothing is written or removed.
+//! ones are complete. During an unfinished restore, nothing is written or removed. Outside the data directories,
+//! nothing is changed in a rehearsal, or after another cluster with this id has used the place.
 //!
 //! # Crash
 //! A backup is listed before its first byte, and its file gets the final name after its last byte. The next pass looks
 //! at the places where a copy was begun: it removes a partial file, and counts a file with the final name as a backup.
 
+mod claims;
 mod folder;
 mod job;
 mod limits;
 mod list;
+mod owner;
 mod place;
 mod store;
 mod tidy;
@@ -25,7 +28,7 @@ use cairn_catalog::rows::DiskState;
 use cairn_config::BackupTo;
 use cairn_directories::backups::file_name;
 use cairn_jobs::Pass;
-use cairn_metadata::BackupHeader;
+use cairn_metadata::{BackupHeader, OutsidePermit};
 use cairn_model::Model;
 use cairn_runtime::{Clock, Instant, boxed};
 use cairn_types::NodeId;
@@ -36,6 +39,7 @@ use self::limits::{ANSWER_WAIT_MAX, REPLACE_AFTER};
 use self::list::ListedBackup;
 use self::place::{Copies, Place};
 use self::store::{ListStore, Listed};
+use self::tidy::Tenure;
 pub use self::upgrade::{UpgradeBackup, order_backup};
 use crate::local_disks::LocalDisks;
 use crate::register;
@@ -68,6 +72,16 @@ struct Work {
     is_tidy: bool,
     /// The bytes after which the last backup failed. Without them, each retry would fill a device up to its reserve.
     failed_bytes: u64,
+    tenure: Tenure,
+}
+
+/// A backup that is about to be written.
+struct NextBackup<'a> {
+    backup: ListedBackup,
+    own: &'a OwnDisks,
+    /// The room that a place must have.
+    room_bytes: u64,
+    permit: Option<&'a OutsidePermit>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,34 +113,48 @@ impl Backups {
         }
         let own = self.own_disks().await?;
         let next = self.describe_next(&listed, &own);
-        if !work.is_tidy {
-            listed = self.tidy(&next, &own).await?;
+        // Each pass reads the owner record, so that an original soon notices its copy. A silent place is a failure only
+        // if a backup is due.
+        let permit = self.permit(&listed, &own).await;
+        if self.has_named_place() && matches!(permit, Ok(None)) {
+            return Ok(false);
+        }
+        if (!work.is_tidy || work.tenure.has_postponed)
+            && let Ok(permit) = &permit
+        {
+            listed = self.tidy(&next, &own, permit.as_ref(), &mut work.tenure).await?;
             work.is_tidy = true;
         }
-        let expected_bytes = match occasion {
+        let room_bytes = match occasion {
             // The metadata may have shrunk, so a request goes by no earlier size.
             Occasion::Request => 0,
             _ if !listed.list.is_due(&next) && self.is_last_whole(&listed, &own).await => return Ok(false),
             _ => listed.list.last().map_or(0, |last| last.bytes).max(work.failed_bytes),
         };
+        let permit = permit?;
         work.is_tidy = false;
-        let written = self.write(listed, next.clone(), &own, expected_bytes, &mut work, pass).await;
-        // The next pass repeats a failed attempt to tidy up, and reports its error.
-        work.is_tidy = self.tidy(&next, &own).await.is_ok();
-        written.map(|()| true)
+        let to_write = NextBackup { backup: next.clone(), own: &own, room_bytes, permit: permit.as_ref() };
+        let written = self.write(&listed, to_write, &mut work, pass).await;
+        // The backup may have taken long, so ask again. The next pass repeats a failed attempt to tidy up, and reports
+        // its error.
+        if let Ok(permit) = self.permit(&listed, &own).await {
+            work.is_tidy = self.tidy(&next, &own, permit.as_ref(), &mut work.tenure).await.is_ok();
+        }
+        written
     }
 
+    /// Returns `false` if another cluster has just used the place.
     #[boxed]
-    async fn write(
-        &self,
-        mut listed: Listed,
-        mut backup: ListedBackup,
-        own: &OwnDisks,
-        room_bytes: u64,
-        work: &mut Work,
-        pass: Option<&Pass>,
-    ) -> Result<()> {
-        let places = self.choose_places(&listed, &mut backup, own, room_bytes).await?;
+    async fn write(&self, listed: &Listed, next: NextBackup<'_>, work: &mut Work, pass: Option<&Pass>) -> Result<bool> {
+        let NextBackup { mut backup, own, room_bytes, permit } = next;
+        let places = self.choose_places(listed, &mut backup, own, room_bytes).await?;
+        // The backup then has the new mark, so that a restore from the newest backup raises no alarm.
+        if let Some(permit) = permit
+            && !self.claim_place(listed, own, permit).await?
+        {
+            return Ok(false);
+        }
+        let mut listed = self.store.read(self.deadline()).await?;
         let random = self.model.context().entropy.u64() as u32;
         backup.name = file_name(listed.cluster.cluster, backup.taken, listed.list.predecessor_of(&backup), random);
         backup.begun = places.iter().map(|place| place.text.clone()).collect();
@@ -134,8 +162,9 @@ impl Backups {
         self.store.write(&mut listed).await?;
 
         let name = backup.name.clone();
+        work.tenure.note_backup(&name, &listed, self.clock().now());
         let expected_bytes = listed.list.last().map_or(0, |last| last.bytes).max(work.failed_bytes);
-        let mut copies = Copies::new(&places, &name, expected_bytes);
+        let mut copies = Copies::new(&places, permit, &name, expected_bytes);
         let copied = self.copy_metadata(&mut copies, pass).await;
         work.failed_bytes = if copied.is_ok() { 0 } else { copies.bytes };
         copied?;
@@ -150,7 +179,7 @@ impl Backups {
         if let Some((_, failure)) = &mut *self.upgrade_attempt.lock() {
             *failure = None;
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Returns places with room for `bytes`, and notes the mount point of a configured folder in `backup`.

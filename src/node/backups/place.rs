@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use cairn_config::BackupPlace;
 use cairn_directories::backups::partial_name;
+use cairn_metadata::OutsidePermit;
 use cairn_remotes::{Call, Fault, ObjectName, RemoteBucket, Remotes};
 use cairn_runtime::boxed;
 use cairn_runtime::files::WriteMode;
@@ -11,7 +12,7 @@ use cairn_types::ClusterId;
 use http::Method;
 
 use super::folder::{Folder, OwnDisks};
-use super::limits::{PART_BYTES_MIN, PARTS_EXPECTED_MAX};
+use super::limits::{OWNER_BYTES_MAX, PART_BYTES_MIN, PARTS_EXPECTED_MAX};
 
 pub(super) struct Place {
     /// The place in the form of `backup-to`.
@@ -23,6 +24,20 @@ enum Store {
     Folder(Folder),
     /// A bucket, and the prefix of the keys.
     Bucket(RemoteBucket, String),
+}
+
+/// A place that may be changed.
+#[derive(Clone, Copy)]
+pub(super) enum Writer<'a> {
+    Folder(&'a Folder),
+    Bucket(BucketWriter<'a>),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct BucketWriter<'a> {
+    bucket: &'a RemoteBucket,
+    prefix: &'a str,
+    permit: &'a OutsidePermit,
 }
 
 impl From<Folder> for Place {
@@ -67,27 +82,74 @@ impl Place {
         }
     }
 
+    /// Reads a small file. Returns `None` if there is none.
+    #[boxed]
+    pub(super) async fn read(&self, name: &str) -> Result<Option<Vec<u8>>> {
+        match &self.store {
+            Store::Folder(folder) => folder.read(name).await,
+            Store::Bucket(bucket, prefix) => {
+                match bucket.fetch(&Call::get(&format!("{prefix}{name}")), OWNER_BYTES_MAX).await {
+                    // A key that may not list the bucket gets 403 for a missing object.
+                    Err(error) if error.fault() == Fault::Missing || error.has_code("AccessDenied") => Ok(None),
+                    read => Ok(Some(read?)),
+                }
+            }
+        }
+    }
+
+    pub(super) fn is_on_own_disk(&self) -> bool {
+        self.folder().is_some_and(|folder| folder.disk().is_some())
+    }
+
+    /// Returns `None` if the place is outside the data directories, and there is no permit.
+    pub(super) fn writer<'a>(&'a self, permit: Option<&'a OutsidePermit>) -> Option<Writer<'a>> {
+        match &self.store {
+            Store::Folder(folder) => (permit.is_some() || self.is_on_own_disk()).then_some(Writer::Folder(folder)),
+            Store::Bucket(bucket, prefix) => Some(Writer::Bucket(BucketWriter { bucket, prefix, permit: permit? })),
+        }
+    }
+}
+
+impl Writer<'_> {
     /// Removes a complete backup. Returns `false` if a folder did not have it.
     #[boxed]
     pub(super) async fn remove(&self, name: &str) -> Result<bool> {
-        match &self.store {
-            Store::Folder(folder) => folder.remove(name).await,
-            Store::Bucket(bucket, prefix) => {
-                match bucket.send(&Call::new(Method::DELETE, &format!("{prefix}{name}"))).await {
-                    Err(error) if error.fault() != Fault::Missing => Err(error.into()),
-                    _ => Ok(true),
-                }
-            }
+        match self {
+            Self::Folder(folder) => folder.remove(name).await,
+            Self::Bucket(to) => match to.bucket.send(&Call::change(to.permit, Method::DELETE, &to.key(name))).await {
+                Err(error) if error.fault() != Fault::Missing => Err(error.into()),
+                _ => Ok(true),
+            },
         }
     }
 
     /// Removes the partial file or the open upload of a backup.
     #[boxed]
     pub(super) async fn discard(&self, name: &str) -> Result<()> {
-        match &self.store {
-            Store::Folder(folder) => folder.remove(&partial_name(name)).await.map(drop),
-            Store::Bucket(bucket, prefix) => Ok(bucket.abort_uploads(&format!("{prefix}{name}")).await?),
+        match self {
+            Self::Folder(folder) => folder.remove(&partial_name(name)).await.map(drop),
+            Self::Bucket(to) => Ok(to.bucket.abort_uploads(to.permit, &to.key(name)).await?),
         }
+    }
+
+    /// Writes a small file, or replaces it as a whole.
+    #[boxed]
+    pub(super) async fn replace(&self, name: &str, bytes: Bytes) -> Result<()> {
+        match self {
+            Self::Folder(folder) => folder.replace(name, bytes).await,
+            Self::Bucket(to) => to.put(name, bytes).await,
+        }
+    }
+}
+
+impl BucketWriter<'_> {
+    fn key(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
+    }
+
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<()> {
+        self.bucket.send(&Call::change(self.permit, Method::PUT, &self.key(name)).body_with_md5(bytes)).await?;
+        Ok(())
     }
 }
 
@@ -104,6 +166,7 @@ pub(super) struct Copies<'a> {
 
 struct OneCopy<'a> {
     place: &'a Place,
+    writer: Writer<'a>,
     upload: Upload,
 }
 
@@ -116,8 +179,15 @@ struct Upload {
 }
 
 impl<'a> Copies<'a> {
-    pub(super) fn new(places: &'a [Place], name: &'a str, expected_bytes: u64) -> Self {
-        let copies = places.iter().map(|place| OneCopy { place, upload: Upload::default() }).collect();
+    /// Leaves out the places that would need a permit, if there is none.
+    pub(super) fn new(
+        places: &'a [Place],
+        permit: Option<&'a OutsidePermit>,
+        name: &'a str,
+        expected_bytes: u64,
+    ) -> Self {
+        let copy = |place: &'a Place| Some(OneCopy { place, writer: place.writer(permit)?, upload: Upload::default() });
+        let copies = places.iter().filter_map(copy).collect();
         let part_bytes = (expected_bytes / PARTS_EXPECTED_MAX).max(PART_BYTES_MIN) as usize;
         Self { name, copies, bytes: 0, part_bytes, failure: None }
     }
@@ -128,11 +198,11 @@ impl<'a> Copies<'a> {
         let mode = if self.bytes == 0 { WriteMode::NewPrivate } else { WriteMode::Append };
         self.bytes += bytes.len() as u64;
         for mut copy in std::mem::take(&mut self.copies) {
-            let written = match &copy.place.store {
-                Store::Folder(folder) => folder.write(self.name, bytes.clone(), mode).await,
-                Store::Bucket(bucket, prefix) => {
+            let written = match copy.writer {
+                Writer::Folder(folder) => folder.write(self.name, bytes.clone(), mode).await,
+                Writer::Bucket(to) => {
                     copy.upload.unsent.extend_from_slice(&bytes);
-                    copy.upload.send_full_parts(bucket, &format!("{prefix}{}", self.name), self.part_bytes).await
+                    copy.upload.send_full_parts(&to, self.name, self.part_bytes).await
                 }
             };
             self.keep_if(written, copy).await;
@@ -144,9 +214,9 @@ impl<'a> Copies<'a> {
     #[boxed]
     pub(super) async fn finish(&mut self) -> Result<()> {
         for mut copy in std::mem::take(&mut self.copies) {
-            let finished = match &copy.place.store {
-                Store::Folder(folder) => folder.publish(self.name).await,
-                Store::Bucket(bucket, prefix) => copy.upload.finish(bucket, &format!("{prefix}{}", self.name)).await,
+            let finished = match copy.writer {
+                Writer::Folder(folder) => folder.publish(self.name).await,
+                Writer::Bucket(to) => copy.upload.finish(&to, self.name).await,
             };
             self.keep_if(finished, copy).await;
         }
@@ -164,7 +234,7 @@ impl<'a> Copies<'a> {
             Err(error) => {
                 // The other copy may need the space. If this call fails, the list still has the place.
                 if copy.place.folder().is_some() {
-                    let _ = copy.place.discard(self.name).await;
+                    let _ = copy.writer.discard(self.name).await;
                 }
                 self.failure = Some(error);
             }
@@ -185,37 +255,38 @@ impl<'a> Copies<'a> {
 
 impl Upload {
     /// Some servers demand that all parts but the last have the same size.
-    async fn send_full_parts(&mut self, bucket: &RemoteBucket, key: &str, part_bytes: usize) -> Result<()> {
+    async fn send_full_parts(&mut self, to: &BucketWriter<'_>, name: &str, part_bytes: usize) -> Result<()> {
         while self.unsent.len() > part_bytes {
             let rest = self.unsent.split_off(part_bytes);
             let part = std::mem::replace(&mut self.unsent, rest);
-            self.send_part(bucket, key, part.into()).await?;
+            self.send_part(to, &to.key(name), part.into()).await?;
         }
         Ok(())
     }
 
     /// Returns the id of the upload.
     #[boxed]
-    async fn send_part(&mut self, bucket: &RemoteBucket, key: &str, part: Bytes) -> Result<String> {
+    async fn send_part(&mut self, to: &BucketWriter<'_>, key: &str, part: Bytes) -> Result<String> {
         let upload = match &self.id {
-            Some(id) => bucket.upload(key, id),
-            None => bucket.begin(Call::new(Method::POST, key)).await?,
+            Some(id) => to.bucket.upload(key, id),
+            None => to.bucket.begin(Call::change(to.permit, Method::POST, key)).await?,
         };
         self.id = Some(upload.id().to_owned());
-        let etag = upload.put_part(&upload.part(self.etags.len() as u64 + 1).body_with_md5(part)).await?;
+        let etag = upload.put_part(&upload.part(to.permit, self.etags.len() as u64 + 1).body_with_md5(part)).await?;
         self.etags.push(etag);
         Ok(upload.id().to_owned())
     }
 
-    async fn finish(&mut self, bucket: &RemoteBucket, key: &str) -> Result<()> {
+    async fn finish(&mut self, to: &BucketWriter<'_>, name: &str) -> Result<()> {
         let rest = Bytes::from(std::mem::take(&mut self.unsent));
         if self.id.is_none() {
-            bucket.send(&Call::new(Method::PUT, key).body_with_md5(rest)).await?;
-            return Ok(());
+            return to.put(name, rest).await;
         }
-        let id = self.send_part(bucket, key, rest).await?;
-        let completion = bucket.upload(key, &id).completion(Call::new(Method::POST, key), &self.etags);
-        bucket.element(&completion, "CompleteMultipartUploadResult").await?;
+        let key = &to.key(name);
+        let id = self.send_part(to, key, rest).await?;
+        let post = Call::change(to.permit, Method::POST, key);
+        let completion = to.bucket.upload(key, &id).completion(post, &self.etags);
+        to.bucket.element(&completion, "CompleteMultipartUploadResult").await?;
         Ok(())
     }
 }

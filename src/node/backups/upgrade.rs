@@ -7,7 +7,7 @@ use cairn_catalog::command::{JobOrder, OrderJob};
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::{GetJobOrders, GetOpenSessions, ListJobReports};
 use cairn_catalog::rows::JobReportRow;
-use cairn_metadata::{MetadataClient, Route, SessionOwner, WriterSession};
+use cairn_metadata::{Doubt, MetadataClient, Partner, Route, SessionOwner, WriterSession};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::ShardId;
 
@@ -31,12 +31,27 @@ impl Backups {
             Some((ended, Some(_))) if self.clock().now() < ended + RETRY_PAUSE => return gives_up,
             _ => {}
         }
-        let failure = self.tend(Occasion::Request, None).await.err().map(|error| format!("{error:#}"));
+        let failure = self.back_up_for_upgrade().await.err().map(|error| format!("{error:#}"));
         *self.upgrade_attempt.lock() = Some((self.clock().now(), failure.clone()));
         let Some(failure) = failure else { return true };
         let next = if gives_up { "is finished without a backup" } else { "waits for up to an hour" };
         tracing::warn!("the backup before the upgrade has failed, and the upgrade {next}: {failure}");
         gives_up
+    }
+
+    async fn back_up_for_upgrade(&self) -> Result<()> {
+        if !self.tend(Occasion::Request, None).await? && self.has_named_place() {
+            refuse_contest(self.model.metadata(), self.deadline()).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Fails if the backup was skipped because another cluster has used its place.
+async fn refuse_contest(client: &MetadataClient, deadline: Instant) -> Result<()> {
+    match client.doubts(deadline).await?.about(&Partner::Backups) {
+        Some(doubt @ Doubt::Contested(_)) => bail!("{doubt}"),
+        _ => Ok(()),
     }
 }
 
@@ -53,8 +68,12 @@ pub enum UpgradeBackup {
 pub async fn order_backup(client: &MetadataClient) -> Result<UpgradeBackup> {
     let clock = &client.context().clock;
     let deadline = || clock.now() + ANSWER_WAIT_MAX;
-    if client.has_unfinished_restore(deadline()).await? {
+    let doubts = client.doubts(deadline()).await?;
+    if doubts.has_unfinished_restore {
         return Ok(UpgradeBackup::Skipped("a restore is unfinished"));
+    }
+    if doubts.is_rehearsal {
+        return Ok(UpgradeBackup::Skipped("this cluster is a rehearsal"));
     }
     if client.format(ShardId::ROOT, deadline()).await?.format < LIFECYCLE_FORMAT {
         return Ok(UpgradeBackup::Skipped("a cluster of format 1 cannot order a job"));
@@ -72,6 +91,7 @@ pub async fn order_backup(client: &MetadataClient) -> Result<UpgradeBackup> {
         let page = client.query(Route::ROOT, ListJobReports { job: JOB.to_owned(), from: 0 }, deadline()).await?;
         let report = page.reports.into_iter().next().unwrap_or_default().1;
         if report.served >= number {
+            refuse_contest(client, deadline()).await?;
             return outcome(report);
         }
         if report.advanced != seen.advanced {

@@ -20,6 +20,7 @@ use cairn_types::record::{Record, record};
 use cairn_types::{ClusterId, RegionNumber, ShardId, UnixMillis};
 
 use super::HELLO;
+use super::client::refuse_rehearsal;
 use super::contact::{CheckedContact, is_region_name};
 use super::peer::{CallingCluster, LinkPeer};
 use super::secrets::{DamagedSecret, LinkSecret, LinkSecrets};
@@ -123,6 +124,7 @@ pub(crate) async fn join(model: &Model, token: &Token, name: &str, own: OwnConta
         return refused("this cluster has made the token itself: run `cairn admin region join` in the other region");
     }
     let Some(invitation) = LinkSecret::of_bytes(&token.secret) else { return refused("the token has no valid secret") };
+    refuse_rehearsal(model.metadata()).await?;
     let key = secrets.key_for(&invitation);
     let mut region = Region {
         name: name.to_owned(),

@@ -27,6 +27,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 
+use super::client::refuse_rehearsal;
 use super::joining::{JOIN, Joiner, admit};
 use super::secrets::{LinkSecret, LinkSecrets};
 use super::wire::{self, FROM, HEAD_BYTES, INVITATION, TO, Versions};
@@ -214,6 +215,7 @@ async fn perform(
     }
     let (port, (parts, incoming)) = (linked.link_port(), request.into_parts());
     let call = Call::parse(&parts, port.cluster)?;
+    refuse_rehearsal(linked.model().metadata()).await?;
     let region = port.regions.with_key(call.from, &call.key.digest()).await?;
     let heads = port.heads_of(region.as_ref().map(|region| region.cluster));
     if call.service == JOIN {

@@ -1,5 +1,6 @@
 //! Reads the headers of requests, and writes those that are stored with objects.
 
+mod client_keys;
 mod date;
 mod in_query;
 mod known;
@@ -7,6 +8,7 @@ mod request_headers;
 mod stored;
 mod user_metadata;
 
+pub use client_keys::{check_part_source, keep_client_key};
 pub use date::{format_http_date, parse_http_date, parse_iso_date};
 pub use stored::WebsiteRedirect;
 pub use user_metadata::UserMetadata;

@@ -10,6 +10,7 @@ use crate::checksum::{ChecksumValue, UploadChecksum};
 use crate::dialect::Dialect;
 use crate::encryption::CustomerKey;
 use crate::error::S3Error;
+use crate::header::UserMetadata;
 use crate::lifecycle::RemovalNotice;
 use crate::limits::LIST_ENTRIES_MAX;
 use crate::range::PartNumber;
@@ -84,6 +85,8 @@ pub struct ListPartsOutput {
     /// Kind of checksum that was chosen when the upload began.
     pub checksum: Option<UploadChecksum>,
     pub storage_class: StorageClass,
+    /// The upload's metadata. OSS shows the entries of client-side encryption, from which an SDK resumes an upload.
+    pub user_metadata: UserMetadata,
     /// Ordered by number.
     pub parts: Vec<PartEntry>,
     pub is_truncated: bool,
@@ -114,6 +117,7 @@ impl InBothDialects for ListPartsOutput {
         let last = self.parts.last().map_or(request.part_number_marker, |part| u32::from(part.number.get()));
         if dialect == Dialect::Oss {
             xml.encoding_type(request.encoding);
+            write_client_encryption(&mut xml, &self.user_metadata);
         }
         if self.is_truncated || dialect == Dialect::Oss {
             xml.value("NextPartNumberMarker", last);
@@ -134,6 +138,21 @@ impl InBothDialects for ListPartsOutput {
         let mut response = Response::document(xml);
         response.head.show_abort(self.abort.as_ref());
         response
+    }
+}
+
+fn write_client_encryption(xml: &mut XmlWriter, metadata: &UserMetadata) {
+    for (name, value) in metadata.pairs() {
+        let element = match name.strip_prefix("client-side-encryption-") {
+            Some("key") => "ClientEncryptionKey",
+            Some("start") => "ClientEncryptionStart",
+            Some("cek-alg") => "ClientEncryptionCekAlg",
+            Some("wrap-alg") => "ClientEncryptionWrapAlg",
+            Some("data-size") => "ClientEncryptionDataSize",
+            Some("part-size") => "ClientEncryptionPartSize",
+            _ => continue,
+        };
+        xml.text(element, &String::from_utf8_lossy(value));
     }
 }
 
@@ -172,6 +191,7 @@ mod tests {
             owner: Owner::example(),
             checksum: Some(promised),
             storage_class: StorageClass::Standard,
+            user_metadata: crate::header::UserMetadata::default(),
             parts: vec![part],
             is_truncated: true,
         };
