@@ -11,15 +11,14 @@ use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cairn_admin_listener::backup_file::MAGIC;
-use cairn_admin_listener::{
-    CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreOutlook, RestoreReport, ShowRestoreOutlook,
-};
-use cairn_text::output::{OutputFormat, fields, printable, table};
+use cairn_admin_listener::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
+use cairn_text::output::{OutputFormat, fields, table};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use serde::Serialize;
 
 use super::arguments::{api_command, lose_argument};
-use super::signed_client::{NoSuchOperation, SignedClient};
+use super::outlook::Outlook;
+use super::signed_client::SignedClient;
 
 /// A backup alone restores nothing.
 const CAVEATS: &str = "\
@@ -28,6 +27,7 @@ it cannot be read without the cluster key: keep a copy of the file `cluster-key`
 ";
 
 pub(super) fn commands() -> [Command; 3] {
+    let reclaim = Arg::new("reclaim").long("reclaim").action(ArgAction::SetTrue);
     let replace = Arg::new("replace").long("replace").action(ArgAction::SetTrue);
     [
         api_command("backup", "Copies all metadata into an encrypted file, while the cluster serves")
@@ -38,7 +38,8 @@ pub(super) fn commands() -> [Command; 3] {
             "After a restore or recovery: finds data that has moved, and names the lost objects and the standing rules",
         ),
         api_command("finish-restore", "Repeats check-restore, then lets Cairn delete the data that no object uses")
-            .arg(lose_argument().value_name("OBJECTS").help("accept this number of lost objects")),
+            .arg(lose_argument().value_name("OBJECTS").help("accept this number of lost objects"))
+            .arg(reclaim.help("also take over each tier, link and place of backups that has seen a newer state")),
     ]
 }
 
@@ -121,7 +122,7 @@ pub(super) struct Checked {
     #[serde(flatten)]
     report: RestoreReport,
     #[serde(flatten)]
-    outlook: RestoreOutlook,
+    outlook: Outlook,
 }
 
 /// Compares the restored metadata with the fragments on the disks, and asks what follows the end of the restore. Prints
@@ -141,15 +142,8 @@ pub(super) fn check(client: &SignedClient, output: OutputFormat) -> Result<Check
         report.unchecked_tiers.extend(step.unchecked_tiers);
         next = step.next;
     }
-    let outlook = match client.call(&ShowRestoreOutlook {}) {
-        Err(error) if error.is::<NoSuchOperation>() => {
-            eprintln!("the server runs an earlier release, which cannot list its standing rules");
-            RestoreOutlook::default()
-        }
-        answer => answer.context("the standing rules could not be listed: run this command again")?,
-    };
-    let checked = Checked { report, outlook };
-    output.print(&checked, |checked| text(&checked.report) + &outlook_text(&checked.outlook))?;
+    let checked = Checked { report, outlook: Outlook::ask(client)? };
+    output.print(&checked, |checked| checked.outlook.text() + &text(&checked.report))?;
     Ok(checked)
 }
 
@@ -169,35 +163,16 @@ pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgM
         "{lost} objects are lost. If a disk, a storage node or a tier is missing, bring it back. Otherwise accept the \
          loss with --lose {lost}"
     );
-    drop(outlook);
+    let reclaims = matches.get_flag("reclaim");
+    if reclaims {
+        outlook.reclaim_before_the_end(client).context("the restore is not finished: run this command again")?;
+    }
     if client.call(&FinishRestore {})?.was_under_way {
         eprintln!("the restore is finished: data that no object uses is deleted from now on");
     } else {
         eprintln!("no restore is under way, so there is nothing to finish");
     }
-    Ok(())
-}
-
-fn outlook_text(outlook: &RestoreOutlook) -> String {
-    let RestoreOutlook { standing_rules, incomplete_buckets, contested, is_rehearsal } = outlook;
-    let mut lines = Vec::new();
-    for incomplete in incomplete_buckets {
-        lines
-            .push(format!("\nbucket {} is incomplete by an unknown amount: {}\n", incomplete.bucket, incomplete.cause));
-    }
-    let rows: Vec<_> = (standing_rules.iter())
-        .map(|rule| [rule.bucket.clone().unwrap_or_else(|| "-".to_owned()), rule.kind.clone(), printable(&rule.action)])
-        .collect();
-    if !rows.is_empty() {
-        lines.push(format!("\n{}", table(["BUCKET", "RULE", "AFTER FINISH-RESTORE, IT"], &rows)));
-    }
-    if *is_rehearsal {
-        lines.push("\nthis cluster is a rehearsal, so no rule changes anything outside it\n".to_owned());
-    }
-    for partner in contested {
-        lines.push(format!("\n{}: {}\n", partner.command, printable(&partner.evidence)));
-    }
-    lines.concat()
+    if reclaims { outlook.reclaim_after_the_end(client) } else { Ok(()) }
 }
 
 fn text(report: &RestoreReport) -> String {

@@ -106,7 +106,7 @@ fn reclaim(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) ->
     output.print(&client.call(&request(false))?, |_| format!("region '{name}' follows this cluster again\n"))
 }
 
-fn reclaim_effects(plan: &LinkReclaim) -> String {
+pub(super) fn reclaim_effects(plan: &LinkReclaim) -> String {
     let region = &plan.region;
     let mut lines = vec![format!(
         "Any other cluster with this cluster's id loses the link: region '{region}' takes no more versions, deletes or \

@@ -2,12 +2,11 @@
 //! kind of bucket setting answers for itself.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use cairn_catalog::query::{FindBucket, ListAccounts, ListBuckets};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::SourceKind;
-use cairn_metadata::{Doubts, MetadataClient, MetadataError, Partner, Route};
+use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_model::admin::LISTED_MAX;
 use cairn_model::buckets::{Bucket, BucketSetting};
 use cairn_model::limits::BUCKETS_PER_QUERY;
@@ -24,12 +23,14 @@ pub struct ShowRestoreOutlook {}
 
 #[derive(Serialize, Deserialize, Default)]
 pub struct RestoreOutlook {
+    pub is_under_way: bool,
     /// The jobs come first, and then the settings of each bucket.
     pub standing_rules: Vec<StandingRule>,
     /// The buckets with a migration or an origin. They lack an unknown amount, which no check can count as lost.
     pub incomplete_buckets: Vec<IncompleteBucket>,
-    /// The tiers, links and places of backups that have seen a newer state of this cluster.
-    pub contested: Vec<ContestedPartner>,
+    /// The tiers and the linked regions. Their operation `reclaim` tells whether they have seen a newer state.
+    pub tiers: Vec<String>,
+    pub regions: Vec<String>,
     /// Whether the cluster is a rehearsal, and so changes nothing outside itself.
     pub is_rehearsal: bool,
 }
@@ -50,34 +51,17 @@ pub struct IncompleteBucket {
     pub cause: String,
 }
 
-#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq)]
-#[serde(rename_all = "kebab-case")]
-pub enum ContestedKind {
-    Tier,
-    Region,
-    Backups,
-}
-
-#[derive(Serialize, Deserialize)]
-pub struct ContestedPartner {
-    pub kind: ContestedKind,
-    /// The name of the tier or region; empty for the place of the backups.
-    pub name: String,
-    pub evidence: String,
-    /// The command that takes this partner over.
-    pub command: String,
-}
-
 impl Procedure for ShowRestoreOutlook {
     type Answer = RestoreOutlook;
 
     #[boxed]
     async fn run(self, parts: &ProcessParts) -> Result<RestoreOutlook, ProcedureError> {
         let doubts = parts.client.doubts(deadline(&parts.client)).await?;
-        let mut outlook = RestoreOutlook::default();
         if !doubts.has_unfinished_restore {
-            return Ok(outlook);
+            return Ok(RestoreOutlook::default());
         }
+        let mut outlook =
+            RestoreOutlook { is_under_way: true, is_rehearsal: doubts.is_rehearsal, ..RestoreOutlook::default() };
         let steps = parts.overview.next_steps().await.map_err(unavailable)?;
         let of_job = |(job, action): (&str, String)| StandingRule { bucket: None, kind: job.to_owned(), action };
         outlook.standing_rules.extend(steps.into_iter().map(of_job));
@@ -93,25 +77,11 @@ impl Procedure for ShowRestoreOutlook {
                 outlook.incomplete_buckets.push(IncompleteBucket { bucket: name, cause: source.cause().to_owned() });
             }
         }
-        outlook.is_rehearsal = doubts.is_rehearsal;
-        outlook.contested = contested(&doubts);
+        let tiers = parts.model.tier_store().refresh().await?;
+        outlook.tiers = tiers.iter().map(|tier| tier.row().name.clone()).collect();
+        outlook.regions = regions.iter().map(|region| region.name.clone()).collect();
         Ok(outlook)
     }
-}
-
-fn contested(doubts: &Doubts) -> Vec<ContestedPartner> {
-    doubts.contests.iter().filter_map(|contest| line_of(&Partner::of(contest), contest.evidence.clone())).collect()
-}
-
-/// Returns `None` for a partner that keeps no counter.
-fn line_of(partner: &Partner, evidence: String) -> Option<ContestedPartner> {
-    let (kind, name) = match partner {
-        Partner::Tier(name) => (ContestedKind::Tier, name.clone()),
-        Partner::Region(name) => (ContestedKind::Region, name.clone()),
-        Partner::Backups => (ContestedKind::Backups, String::new()),
-        Partner::Remote | Partner::Source | Partner::Target => return None,
-    };
-    Some(ContestedPartner { kind, name, evidence, command: partner.reclaim_command()? })
 }
 
 /// Returns the name and id of every bucket, sorted by namespace and name.
@@ -146,10 +116,10 @@ async fn all_namespaces(client: &MetadataClient) -> Result<BTreeSet<String>, Met
 }
 
 /// Returns `None` if the bucket was deleted meanwhile.
-async fn find(client: &MetadataClient, bucket: BucketId) -> Result<Option<Arc<Bucket>>, MetadataError> {
+async fn find(client: &MetadataClient, bucket: BucketId) -> Result<Option<Bucket>, MetadataError> {
     match client.query(Route::ROOT, FindBucket { bucket, ..FindBucket::default() }, deadline(client)).await {
         Err(MetadataError::Refused(Refusal::NoSuchBucket)) => Ok(None),
-        found => Ok(Some(Arc::new(Bucket::of(*found?)))),
+        found => Ok(Some(Bucket::of(*found?))),
     }
 }
 

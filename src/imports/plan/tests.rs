@@ -1,7 +1,9 @@
 //! Plans of single keys. Entries and rows are written newest first.
 
 use cairn_catalog::query::ListedRemoval;
-use cairn_catalog::rows::{Imported, MigrationId, ObjectLock, TombstoneRow, VersionKind, VersionRow};
+use cairn_catalog::rows::{
+    Imported, MigrationId, MigrationSwitches, ObjectLock, TombstoneRow, VersionKind, VersionRow,
+};
 use cairn_model::buckets::{Ending, Migration, Origin, Phase};
 use cairn_remotes::{BucketIdentity, Provenance};
 use cairn_sources::{Entry, EntryKind, ObjectHead, SourceAddress};
@@ -560,6 +562,10 @@ fn the_documents_keep_their_layout_and_map_keys() {
     };
     assert_eq!(migration.encode(), stored[..]);
     assert_eq!(Migration::decode(&stored[..]).unwrap(), migration);
+    let switches = MigrationSwitches::decode(&stored[..]).unwrap();
+    assert_eq!((switches.paused, switches.ended), (migration.paused, migration.ended));
+    let suspended = Migration::decode(MigrationSwitches { restored: true, ..switches }.encode()).unwrap();
+    assert_eq!(suspended, Migration { restored: true, ..migration.clone() });
     assert_eq!(Origin::decode(&stored[..14]).unwrap().as_migration().source, migration.source);
     assert_eq!((migration.local_key(b"a/k"), migration.local_key(b"z/k")), (Some("z/k".into()), None));
     assert_eq!((migration.source_key("z/k"), migration.source_key("a/k")), (Some("a/k".into()), None));

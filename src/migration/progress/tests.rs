@@ -37,6 +37,18 @@ fn removals_wait_only_if_they_exceed_both_100_keys_and_one_percent() {
 }
 
 #[test]
+fn after_a_restore_even_one_removal_waits_until_a_pass_finds_none_or_it_is_allowed() {
+    for (removals, allowed, is_held) in [(1, 0, true), (0, 0, false), (1, 1, false), (2, 1, true)] {
+        let mut progress = copied(Findings { removals, present: 1_000, ..Findings::default() });
+        progress.control.holds_all_removals = true;
+        progress.control.allowed_removals = allowed;
+        progress.end_copying(UnixMillis(1));
+        assert_eq!(progress.control.held_removals > 0, is_held, "{removals} removals, {allowed} allowed");
+        assert_eq!(progress.control.holds_all_removals, is_held);
+    }
+}
+
+#[test]
 fn a_pass_that_makes_way_for_a_comparison_keeps_its_counts_and_is_repeated() {
     let mut progress = copied(Findings::default());
     progress.ranges[0].copied.versions = 7;
