@@ -10,6 +10,7 @@ from botocore import UNSIGNED
 from conftest import DEPLOYMENTS
 from harness import manual
 from harness.accounts import admin_cli
+from harness.deployment import Cluster
 from harness.regions import SmallServer, admin_environment, administer, two_regions, versions_of, wait_for_object
 from harness.releases import OLD, PREVIOUS_BINARY, running
 from harness.waiting import wait_until
@@ -227,6 +228,22 @@ def test_a_copy_of_the_disks_that_calls_first_stops_when_the_real_region_calls(o
         assert contests(copy) and not contests(east) and not works(leaked, east)
 
 
+class ManyCallers(Cluster):
+    metadata_count = 1
+    storage_count = 3
+    replicator_count = 2
+
+
+def crash(store):
+    if store.kind == "server":
+        store.kill()
+        store.start()
+    else:
+        victims = [store.processes(role)[0] for role in ("replicator", "gateway")]
+        store.kill_processes(victims)
+        store.start_processes(victims)
+
+
 def assert_crashes_raise_no_alarm(regions):
     east, west = regions.link().east, regions.west
     shop = admin_cli(east).account("shop")
@@ -237,16 +254,17 @@ def assert_crashes_raise_no_alarm(regions):
         shop.policy(ALLOW_ALL, key)
         for name, store in (("east", east), ("west", west)):
             store.s3().put_object(**PHOTOS, Key=f"{name}/{number}", Body=b"x")
-        east.kill()
-        east.start()
+        crash(east)
         wait_until(lambda key=key: works(key, west), "west has the new key")
     regions.assert_equal("photos")
     assert not administer(east, "region", "reclaim", "west")["is_older"]
     assert not contests(east) and "older state" not in east.logs() + west.logs()
 
 
-def test_crashes_raise_no_alarm(own_regions):
-    assert_crashes_raise_no_alarm(own_regions)
+@pytest.mark.parametrize("east", [SmallServer, ManyCallers])
+def test_crashes_raise_no_alarm(request, work_directory, east):
+    with two_regions(work_directory, request.config.stash[DEPLOYMENTS], east=east) as regions:
+        assert_crashes_raise_no_alarm(regions)
 
 
 @pytest.mark.skipif(not PREVIOUS_BINARY, reason="needs the previous release in CAIRN_PREVIOUS_BIN")

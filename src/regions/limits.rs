@@ -13,8 +13,8 @@ pub const CARRIED_ACCOUNTS_MAX: usize = 256;
 pub const HOME_ANSWER_BYTES_MAX: usize = 8 * MIB as usize;
 /// Number of accounts, rows or buckets that one step of a failover works on at the same time.
 pub const HOME_STEPS_AT_ONCE: usize = 16;
-/// Maximum number of attempts to give an account the state of its copy. An attempt fails if somebody changes the account
-/// at the same time.
+/// Maximum number of attempts to give an account the state of its copy. An attempt fails if somebody changes the
+/// account at the same time.
 pub const TAKE_BACK_ATTEMPTS_MAX: usize = 3;
 /// Maximum number of users, access keys or policies in one page from the catalog.
 pub const IDENTITIES_PER_QUERY: u32 = 1_000;
