@@ -32,6 +32,10 @@ def follow(store, words, replace=None):
 def back_up(store):
     """Runs the job, and returns the files of the new backup."""
     follow(store, "job run")
+    return last_files(store)
+
+
+def last_files(store):
     return [Path(file) for file in store.admin.status()["backup"]["files"]]
 
 
@@ -108,8 +112,10 @@ def test_a_server_that_has_lost_all_members_is_restored_from_its_own_disks(own_s
     assert files_on_disks(server) == before == {*older, *newest}
     assert "wait until the restore is finished" in about_backups(server, "notices")[0]
     server.admin.show("metadata", "finish-restore")
-    later = [back_up(server) for _ in range(2)]
-    assert files_on_disks(server) == {*newest, *later[0], *later[1]}
+    # The restored metadata still has the request that this very backup has served.
+    first = wait_until(lambda: set(last_files(server)) - before, "a backup follows the restore")
+    second = back_up(server)
+    assert files_on_disks(server) == {*newest, *first, *second}
 
 
 def test_the_first_backup_comes_by_itself_and_a_restart_causes_no_other(own_server, tmp_path):
