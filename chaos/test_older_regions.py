@@ -3,6 +3,7 @@
 import contextlib
 import json
 import shutil
+import time
 
 import pytest
 from botocore import UNSIGNED
@@ -11,8 +12,10 @@ from conftest import DEPLOYMENTS
 from harness import manual
 from harness.accounts import admin_cli
 from harness.deployment import Cluster
+from harness.migration import Migrate
 from harness.regions import SmallServer, admin_environment, administer, two_regions, versions_of, wait_for_object
 from harness.releases import OLD, PREVIOUS_BINARY, running
+from harness.remote_route import replicate, write
 from harness.waiting import wait_until
 from test_failover import ALLOW_ALL, PHOTOS, PUBLIC_READ, status_of
 from test_restore import lose_metadata, restore_server, runbook
@@ -226,6 +229,29 @@ def test_a_copy_of_the_disks_that_calls_first_stops_when_the_real_region_calls(o
         wait_until(lambda: not works(leaked, west), "west refuses the revoked key")
         assert west.s3().get_object(**PHOTOS, Key="kept")["Body"].read() == b"real"
         assert contests(copy) and not contests(east) and not works(leaked, east)
+
+
+def test_an_s3_server_gets_no_change_until_the_restore_is_finished(own_regions):
+    east, remote = own_regions.east, own_regions.west
+    east.s3().create_bucket(**PHOTOS)
+    route = replicate(Migrate(east), "photos", remote, "--deletes")
+    write(east.s3(), "photos", "key", b"real")
+    assert route.settled() == {"key": [b"real"]}
+    runbook(east, "Take a backup")
+    go_back(east)
+    write(east.s3(), "photos", "key", None)
+    write(east.s3(), "photos", "new", b"new")
+    # No event shows that a request is not sent. So give the replicator several of its rounds.
+    time.sleep(5)
+    assert route.copies() == {"key": [b"real"]}
+    assert (
+        "finish-restore"
+        in admin_cli(east)
+        .run("replication", "enable", "photos", "--to", f"{Migrate(east).remote(remote)}/other")
+        .stderr.decode()
+    )
+    finish(east)
+    assert route.settled() == {"new": [b"new"]}
 
 
 class ManyCallers(Cluster):

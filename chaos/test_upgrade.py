@@ -1,6 +1,7 @@
 """Upgrades and rollbacks, for a cluster under load and for `cairn server`."""
 
 import time
+from contextlib import closing
 from itertools import zip_longest
 from pathlib import Path
 
@@ -10,7 +11,9 @@ from harness.deployment import configure
 from harness.errors import refused
 from harness.kept_data import FOLDER, data_directories, restore
 from harness.lifecycle import PAST, keys_of, rule, set_rules
+from harness.migration import Migrate
 from harness.processes import Daemon, cairn_binary, run
+from harness.regions import SmallServer
 from harness.releases import (
     NEW,
     OLD,
@@ -272,3 +275,21 @@ def test_a_disk_with_a_damaged_format_file_is_used_and_marked_again(own_server):
     server.start()
     wait_until(lambda: format_of(server.disks()[-1]) == format_of(server.disks()[0]), "the disk is marked")
     wait_until(lambda: {disk["state"] for disk in server.admin.status()["disks"]} == {"active"}, "all disks work")
+
+
+def test_a_backup_of_the_old_release_suspends_its_migration(tmp_path):
+    with closing(SmallServer(tmp_path / "source")) as source, closing(SmallServer(tmp_path / "server")) as server:
+        source.start().s3().create_bucket(Bucket="photos")
+        source.s3().put_object(Bucket="photos", Key="cat", Body=b"cat")
+        with running(OLD):
+            Migrate(server.start()).start(source, "photos").wait_for(complete_pass=1)
+            server.admin.command("metadata", "backup", tmp_path / "backup")
+        server.stop()
+        source.s3().delete_object(Bucket="photos", Key="cat")
+        with running(NEW):
+            (disk,) = server.disks()
+            flags = ["--replace", "--data", disk, "--cluster-key-file", disk / "cluster-key"]
+            run([cairn_binary(), "admin", "metadata", "restore", tmp_path / "backup", *flags])
+            server.start().admin.command("metadata", "finish-restore")
+            assert keys_of(server.s3(), "photos") == ["cat"]
+            assert Migrate(server).of("photos").status()["state"] == "suspended"

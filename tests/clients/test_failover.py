@@ -20,6 +20,7 @@ from harness import manual
 from harness.accounts import Keys, Refused, admin_cli, create_fixed_key
 from harness.default_class import default_class_of, put_default_class
 from harness.errors import refused
+from harness.migration import Migrate
 from harness.processes import cairn_binary
 from harness.regions import admin_environment, administer, versions_of, wait_for_object
 from harness.waiting import DEADLINE_SECONDS, wait_until
@@ -237,6 +238,34 @@ def test_notification_and_logging_stay_in_their_region_and_a_move_names_them(own
     # West is not the account's home, and may still set its own.
     west.put_bucket_logging(**PHOTOS, BucketLoggingStatus={})
     notify(west, "photos")
+
+
+@pytest.mark.parametrize("source", ["migration", "origin"])
+def test_every_verdict_calls_a_bucket_with_a_source_incomplete(own_regions, source):
+    east, west = own_regions.east, own_regions.west
+    east.stop()
+    east.extra += ["--outbound-allow", "127.0.0.1"]
+    east.start()
+    own_regions.link().replicate("photos", "--one-writer")
+    west.s3().create_bucket(Bucket="old")
+    if source == "origin":
+        admin_cli(east).text("origin", "set", "photos", f"{west.endpoint}/old/")
+    else:
+        Migrate(east).start(west, "old", to="photos").command("pause")
+    west.s3().put_object(Bucket="old", Key="only-at-the-source", Body=b"x")
+    own_regions.wait_in_step("photos")
+    incomplete = "incomplete by an unknown amount"
+
+    wait_until(lambda: incomplete in admin_cli(west).text("region", "homes", "east"), "west has the announcement")
+    assert incomplete in admin_cli(east).text("region", "homes", "west")
+    for store in (east, west):
+        said = admin_cli(store).text("replication", "verify", "photos")
+        assert incomplete in said and said.splitlines()[-1] != "equal", said
+    said = admin_cli(east).text("region", "handover", "west")
+    assert incomplete in said and "Nothing was lost" not in said, said
+    admin_cli(west).text("region", "handover", "east")
+    own_regions.cut()
+    assert f"bucket photos is {incomplete}" in admin_cli(west).text("region", "takeover", "east")
 
 
 def test_the_website_and_the_stored_only_configurations_follow_a_carried_account(own_regions):
