@@ -16,7 +16,7 @@ from harness.migration import Migrate
 from harness.processes import http_answer
 from harness.regions import administer, versions_of
 from harness.remote_route import RemoteRoute, history, replicate
-from harness.tiers import add_tier, fill_bucket, names_in, objects_in, small_server, tier_info, wait_for_counts
+from harness.tiers import add_tier, fill_bucket, names_in, objects_on_tier, small_server, tier_info, wait_for_counts
 from harness.waiting import wait_until
 from harness.wire import Wire
 
@@ -91,7 +91,7 @@ def deny(store, bucket, action):
 
 def test_objects_that_the_job_misses_on_a_tier_fail_the_check_until_they_are_back_or_deleted(server, other):
     move(server.start(), other.endpoint, "a", "b")
-    stored = objects_in(other.s3(), "far")
+    stored = objects_on_tier(other.s3(), "far")
     empty(other, "far")
     server.admin.command("job", "run", "tiers", "--wait", check=False)
     wait_for_problem(server, "tier_lost_object", "cairn admin tier check cold", "2 versions")
@@ -109,7 +109,7 @@ def test_objects_that_the_job_misses_on_a_tier_fail_the_check_until_they_are_bac
 @pytest.mark.parametrize("finder", ["check", "get"])
 def test_a_changed_byte_on_a_tier_is_remembered_until_the_whole_object_reads(server, other, finder):
     move(server.start(), other.endpoint, "a", "b")
-    stored = objects_in(other.s3(), "far")
+    stored = objects_on_tier(other.s3(), "far")
     fill_bucket(
         other.s3(),
         "far",

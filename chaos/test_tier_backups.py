@@ -6,11 +6,12 @@ from contextlib import closing
 import pytest
 
 from harness.errors import refused
+from harness.load import body_of
 from harness.steady_load import MIB
 from harness.tiers import (
     add_tier,
-    names_in,
-    objects_in,
+    names_on_tier,
+    objects_on_tier,
     small_server,
     tier_info,
     wait_for_counts,
@@ -65,7 +66,7 @@ def test_an_unfinished_restore_mends_tiered_versions_and_moves_or_deletes_none(o
         lose_metadata(server.disks())
         restore_server(server)
 
-        admin, names = server.admin.command, names_in(tier.s3(), "tier")
+        admin, names = server.admin.command, names_on_tier(tier.s3(), "tier")
         report = server.admin.show("metadata", "check-restore")
         assert (report["found_on_tiers"], report["lost"], report["unchecked_tiers"]) == (2, [], {})
         admin("tier", "set", "cold", "--keep-deleted", "0s")
@@ -78,11 +79,11 @@ def test_an_unfinished_restore_mends_tiered_versions_and_moves_or_deletes_none(o
         for key in ("renamed", "parts"):
             restore_object(server, key)
         assert_holds(server, bodies)
-        assert (names_in(tier.s3(), "tier"), tier_info(server, "cold")["unused"]) == (names, 1)
+        assert (names_on_tier(tier.s3(), "tier"), tier_info(server, "cold")["unused"]) == (names, 1)
 
-        admin("metadata", "finish-restore")
+        admin("metadata", "finish-restore", "--reclaim")
         wait_for_counts(server, "cold", versions=4, unused=0)
-        assert len(names_in(tier.s3(), "tier")) == 4
+        assert len(names_on_tier(tier.s3(), "tier")) == 4
 
 
 @pytest.fixture
@@ -137,6 +138,44 @@ def test_a_check_after_the_finish_renews_the_copies_of_a_tier_that_was_down(own_
     assert_holds(own_server, bodies)
 
 
+@pytest.mark.parametrize("encryption", [{}, {"ServerSideEncryption": "AES256"}], ids=["plain", "encrypted"])
+def test_a_version_that_grew_and_moved_after_the_backup_comes_back_as_it_was(own_server, tmp_path, encryption):
+    server = start(own_server)
+    s3 = server.s3()
+    bodies = {key: body_of(key, 200_000) for key in ("whole", "parts")}
+
+    def append(key, tail):
+        size = server.s3().head_object(Bucket="photos", Key=key)["ContentLength"]
+        server.s3().put_object(Bucket="photos", Key=key, Body=tail, WriteOffsetBytes=size)
+        return tail
+
+    with small_server(tmp_path) as tier:
+        tier.s3().create_bucket(Bucket="tier")
+        add_tier(server, "cold", tier.endpoint, "tier")
+        for key, body in bodies.items():
+            s3.put_object(Bucket="photos", Key=key, Body=body, StorageClass=COLD, **encryption)
+        bodies["parts"] += append("parts", b"before the backup")
+        server.admin.command("metadata", "backup", server.directory / "cairn.backup")
+        for key in [*bodies, *bodies]:
+            append(key, body_of("later", 150_000))
+        server.admin.command("class", "set", COLD, "--tier", "cold")
+        wait_for_counts(server, "cold", versions=2)
+        return_to_the_backup(server)
+
+        report = server.admin.show("metadata", "check-restore")
+        assert (report["found_on_tiers"], report["lost"]) == (2, [])
+        server.admin.command("metadata", "finish-restore", "--reclaim")
+        assert_holds(server, bodies)
+        assert (
+            server.s3().get_object(Bucket="photos", Key="whole", Range="bytes=-9")["Body"].read()
+            == bodies["whole"][-9:]
+        )
+        assert server.admin.show("tier", "check", "cold", "--read")["lost"] == []
+        for key in bodies:
+            bodies[key] += append(key, b"after the restore")
+        assert_holds(server, bodies)
+
+
 def test_the_check_names_a_tier_that_is_closed_in_the_backup(own_server, wire):
     server = own_server
     put(server, {"cat": 200_000})
@@ -168,7 +207,7 @@ def test_a_check_and_a_recall_keep_the_only_copy_while_its_disks_are_away(own_se
         bodies = put(server, {"cat": 2 * MIB})
         move_the_only_version(server)
         restore_object(server, "cat")
-        tier.s3().put_object(Bucket="tier", Key=names_in(tier.s3(), "tier")[0], Body=b"damaged")
+        tier.s3().put_object(Bucket="tier", Key=names_on_tier(tier.s3(), "tier")[0], Body=b"damaged")
         assert server.stop() == 0
         away = unmount(sorted(server.disks(), key=lambda disk: (disk / "metadata").exists())[:3])
         server.launch()
@@ -190,7 +229,7 @@ def test_a_half_done_recall_in_a_backup_begins_again_although_the_tier_is_down_a
         s3.put_object(**cat, Body=body[2 * MIB :], WriteOffsetBytes=2 * MIB)
         move_the_only_version(server)
         # Damage in the second part stops the recall for an append after the first part.
-        [(name, stored)] = objects_in(remote, "tier").items()
+        [(name, stored)] = objects_on_tier(remote, "tier").items()
         remote.put_object(Bucket="tier", Key=name, Body=stored[:-9000] + bytes(10) + stored[-8990:])
         with refused(500, "InternalError"):
             s3.put_object(**cat, Body=b"x", WriteOffsetBytes=len(body))

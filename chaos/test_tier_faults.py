@@ -11,7 +11,7 @@ from harness.steady_load import MIB
 from harness.tiers import (
     add_tier,
     counter,
-    names_in,
+    names_on_tier,
     objects_in,
     small_server,
     tier_info,
@@ -84,12 +84,12 @@ def test_killing_seaweedfs_or_the_server_during_moves_loses_nothing_and_leaves_n
         wait_until_disks_are_empty(server)
         assert_holds(server, bodies)
         assert server.admin.show("tier", "check", "cold")["checked"] == len(bodies)
-        assert len(names_in(weed.s3(), "tier")) == len(bodies)
+        assert len(names_on_tier(weed.s3(), "tier")) == len(bodies)
         assert "Uploads" not in weed.s3().list_multipart_uploads(Bucket="tier")
 
         server.s3().delete_objects(Bucket="photos", Delete={"Objects": [{"Key": key} for key in bodies]})
         wait_for_counts(server, "cold", versions=0, unused=0)
-        assert names_in(weed.s3(), "tier") == []
+        assert names_on_tier(weed.s3(), "tier") == []
 
 
 @pytest.mark.parametrize("backup_knows_the_tier", [True, False])
@@ -123,8 +123,10 @@ def test_a_restored_backup_finds_versions_that_moved_or_were_deleted_later(own_s
         if not backup_knows_the_tier:
             add_tier(server, "cold", tier.endpoint, "tier")
         assert server.admin.show("metadata", "check-restore")["lost"] == []
-        server.admin.command("metadata", "finish-restore")
+        server.admin.command("metadata", "finish-restore", "--reclaim")
         server.admin.command("tier", "set", "cold", "--keep-deleted", "0s")
-        wait_until(lambda: len(names_in(tier.s3(), "tier")) == 2, "the object of the later version leaves the tier")
+        wait_until(
+            lambda: len(names_on_tier(tier.s3(), "tier")) == 2, "the object of the later version leaves the tier"
+        )
         wait_for_counts(server, "cold", versions=2, unused=0)
         assert_holds(server, bodies)

@@ -195,7 +195,7 @@ impl Objects {
 
     /// Reads all part rows of an upload. If the object was renamed, `home` is the old key, under which the rows are
     /// still stored.
-    pub(crate) async fn all_parts(
+    pub async fn all_parts(
         &self,
         scope: &KeyScope,
         upload: UploadId,

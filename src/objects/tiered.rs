@@ -12,8 +12,7 @@ use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::reply::Restoring;
 use cairn_catalog::rows::{TierObject, VersionRow};
 use cairn_runtime::boxed;
-use cairn_types::s3::StorageClass;
-use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind, ObjectKey, VersionOrder};
+use cairn_types::{BucketId, ConfigVersion, ErrorKind, Geometry, HasKind, ObjectKey, VersionOrder};
 use futures::TryStreamExt;
 
 use crate::bucket_view::BucketView;
@@ -53,15 +52,21 @@ impl Objects {
         self.0.submit(scope, command, None).await
     }
 
-    /// Takes a version off its tier, and stores the bytes in the pool of `class`. The version keeps its own class.
-    /// Does nothing if the version is not on a tier.
+    /// Takes a version off its tier, and stores the bytes in the pool of its class. Does nothing if the version is not
+    /// on a tier. Fails with [`ObjectError::NoRoomForCopy`] well before the disks are full.
     #[boxed]
-    pub async fn recall(
+    pub async fn recall(&self, bucket: BucketId, key: &ObjectKey, version: &VersionRow) -> Result<(), ObjectError> {
+        self.require_room(version).await?;
+        self.recall_now(bucket, key, version).await
+    }
+
+    /// Does the same as [`Self::recall`] for a client's write, which may use all the room.
+    #[boxed]
+    pub(crate) async fn recall_now(
         &self,
         bucket: BucketId,
         key: &ObjectKey,
         version: &VersionRow,
-        class: StorageClass,
     ) -> Result<(), ObjectError> {
         let (scope, order) = (KeyScope { bucket, key: key.clone(), ..KeyScope::default() }, version.order);
         // A restored copy may be months old, and is about to become the only copy. An incomplete one cannot be read.
@@ -80,7 +85,7 @@ impl Objects {
             }
         }
         match self.0.submit(scope.clone(), RecallVersion { scope, order, ..RecallVersion::default() }, None).await {
-            Ok(()) => self.copy_back(bucket, key, order, Some(class)).await,
+            Ok(()) => self.copy_parts(bucket, key, order).await,
             Err(ObjectError::VersionChanged) => Ok(()),
             Err(error) => Err(error),
         }
@@ -99,16 +104,29 @@ impl Objects {
         reader.read(range).map_ok(drop).try_collect::<()>().await
     }
 
-    /// Completes the local copy for which a restore or a recall waits. The bytes go to the pool of `class`, or else to
-    /// that of the version's class.
+    /// Completes the local copy for which a restore or a recall waits, in the pool of the version's class. Fails with
+    /// [`ObjectError::NoRoomForCopy`] well before the disks are full.
     #[boxed]
-    pub async fn copy_back(
-        &self,
-        bucket: BucketId,
-        key: &ObjectKey,
-        order: VersionOrder,
-        class: Option<StorageClass>,
-    ) -> Result<(), ObjectError> {
+    pub async fn copy_back(&self, bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> Result<(), ObjectError> {
+        let version = self.open_for_move(bucket, key, order).await?.version().clone();
+        self.require_room(&version).await?;
+        self.copy_parts(bucket, key, order).await
+    }
+
+    /// Fails unless the spare room of the disks holds all that the local copy of `version` still lacks.
+    async fn require_room(&self, version: &VersionRow) -> Result<(), ObjectError> {
+        let Some(place) = version.body.tier().filter(|place| !place.has_copy()) else { return Ok(()) };
+        let next_part = place.upload.as_ref().and_then(|upload| upload.parts.at(place.copied));
+        let missing = version.body.stored_length().saturating_sub(next_part.map_or(0, |part| part.offset));
+        let map = self.cluster_map().await?;
+        let pool = map.pool_of(version.meta.class);
+        let disks = map.disks.iter().filter(|disk| map.takes_writes(disk.id) && map.label_of(disk.id) == pool.label);
+        let spare: Vec<_> = disks.map(|disk| self.0.services.spare_bytes(disk.id).unwrap_or(u64::MAX)).collect();
+        if has_room(&spare, pool.target.geometry, missing) { Ok(()) } else { Err(ObjectError::NoRoomForCopy) }
+    }
+
+    #[boxed]
+    async fn copy_parts(&self, bucket: BucketId, key: &ObjectKey, order: VersionOrder) -> Result<(), ObjectError> {
         let scope = KeyScope { bucket, key: key.clone(), ..KeyScope::default() };
         loop {
             let found = self.open_for_move(bucket, key, order).await?;
@@ -116,9 +134,9 @@ impl Objects {
             let Some(place) = place.filter(|place| place.recalled || place.restore.is_some()) else { return Ok(()) };
             let (range, inline_bytes) = match place.upload.as_ref().and_then(|upload| upload.parts.at(place.copied)) {
                 Some(part) => (part.offset..part.offset + part.length, self.settings().inline_bytes()),
-                None => (0..place.object.length, 0),
+                None => (0..found.stored_length(), 0),
             };
-            let class = class.unwrap_or_else(|| found.version().meta.class);
+            let class = found.version().meta.class;
             let target = StageTarget {
                 account: None,
                 bucket,
@@ -171,11 +189,30 @@ impl Objects {
     }
 }
 
+/// Returns whether a body of `bytes` fits on disks with this `spare` room. A disk takes one fragment of each blob.
+fn has_room(spare: &[u64], geometry: Geometry, bytes: u64) -> bool {
+    let share = bytes.div_ceil(u64::from(geometry.data()));
+    let needed = share * u64::from(geometry.fragments()).min(spare.len() as u64);
+    spare.iter().map(|room| share.min(*room)).sum::<u64>() >= needed
+}
+
 impl From<StageError<StreamError>> for ObjectError {
     fn from(error: StageError<StreamError>) -> Self {
         match error {
             StageError::Body(error) => Self::Tiered(error),
             other => Self::NotCopiedBack(other),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Geometry, has_room};
+
+    #[test]
+    fn a_copy_needs_room_for_its_parity_on_enough_different_disks() {
+        let fits = |spare: &[u64]| has_room(spare, Geometry::new(2, 1).unwrap(), 100);
+        assert!(fits(&[50, 50, 50]) && fits(&[50, 50, 25, 25]) && fits(&[u64::MAX; 3]));
+        assert!(!fits(&[50, 50, 49]) && !fits(&[900, 900, 0, 0]));
     }
 }

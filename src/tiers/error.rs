@@ -1,7 +1,7 @@
 //! The ways in which a call to a tier fails.
 
 use cairn_catalog::rows::TierLossKind;
-use cairn_metadata::MetadataError;
+use cairn_metadata::{Doubt, MetadataError, NoPermit};
 use cairn_types::{ErrorKind, HasKind};
 
 /// The caller's own error from the bytes of an upload.
@@ -23,8 +23,20 @@ pub enum TierError {
     Damaged { tier: String, object: String },
     #[error("the bytes to upload cannot be read: {0}")]
     Source(SourceError),
+    /// The change waits until the doubt has ended. The status names the doubt, so this is no failure to report.
+    #[error("{0}")]
+    Waits(Doubt),
     #[error(transparent)]
     Metadata(#[from] MetadataError),
+}
+
+impl From<NoPermit> for TierError {
+    fn from(refusal: NoPermit) -> Self {
+        match refusal {
+            NoPermit::Doubt(doubt) => Self::Waits(doubt),
+            NoPermit::Unknown(error) => Self::Metadata(error),
+        }
+    }
 }
 
 impl TierError {
@@ -33,7 +45,12 @@ impl TierError {
         match self {
             Self::Missing { .. } => Some(TierLossKind::Missing),
             Self::Damaged { .. } => Some(TierLossKind::Damaged),
-            Self::Unknown(_) | Self::Unavailable { .. } | Self::Busy(_) | Self::Source(_) | Self::Metadata(_) => None,
+            Self::Unknown(_)
+            | Self::Unavailable { .. }
+            | Self::Busy(_)
+            | Self::Source(_)
+            | Self::Waits(_)
+            | Self::Metadata(_) => None,
         }
     }
 
@@ -51,6 +68,7 @@ impl HasKind for TierError {
         match self {
             Self::Unknown(_) | Self::Unavailable { .. } | Self::Source(_) => ErrorKind::Unavailable,
             Self::Busy(_) => ErrorKind::Busy,
+            Self::Waits(_) => ErrorKind::Conflict,
             Self::Missing { .. } | Self::Damaged { .. } => ErrorKind::Corrupt,
             Self::Metadata(error) => error.kind(),
         }

@@ -17,7 +17,7 @@ pub(crate) const PROBE_STEP_MAX: Duration = Duration::from_secs(15);
 /// Age at which the object of an interrupted probe is deleted by the next probe.
 pub(crate) const PROBE_AGE_MAX_MILLIS: u64 = 3_600_000;
 
-/// Time for which one raise of the owner record covers the moves and deletes of a process. A raise costs four calls.
+/// Time for which one raise of the owner record covers the moves and deletes of a process. A raise costs six calls.
 pub(crate) const OWNER_BATCH: Duration = Duration::from_secs(2);
 /// Listings in one raise. It takes two, and more after a crash or if other replicators raise at the same time.
 pub(crate) const OWNER_ROUNDS_MAX: usize = 10;

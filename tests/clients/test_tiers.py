@@ -26,7 +26,9 @@ from harness.tiers import (
     counter,
     fill_bucket,
     names_in,
+    names_on_tier,
     objects_in,
+    objects_on_tier,
     small_server,
     tier_cli,
     tier_info,
@@ -78,7 +80,7 @@ class Site:
         return self.s3.get_object(**at(key), **options)["Body"].read()
 
     def objects(self):
-        return objects_in(self.remote, self.bucket)
+        return objects_on_tier(self.remote, self.bucket)
 
     def refusal(self, *words, **variables):
         done = tier_cli(self.server, **variables).run("tier", *words)
@@ -315,7 +317,8 @@ def test_the_commands_of_the_manual_add_use_change_and_remove_a_tier(site, remot
     assert "--keep-deleted 0s" in site.refusal("remove", "cold")
     site.wire.restore()  # The job also compares the tier `vault`.
     follow("Remove a tier", "tier remove")
-    assert [name.split("/")[1] for name in names_in(site.remote, second)] == ["vault"]
+    assert [name.split("/")[1] for name in names_on_tier(site.remote, second)] == ["vault"]
+    assert not [name for name in names_in(site.remote, second) if "/cold/" in name]
     assert site.read("dog.jpg") == site.read("cat.jpg") == BODY
 
 
@@ -447,17 +450,20 @@ def test_a_large_object_keeps_its_parts_and_leaves_a_versioned_tier_without_a_tr
     parts = [body_of("one", 16 * MIB - 9), BODY]
     complete_upload(site.s3, at("large"), begin_upload(site.s3, at("large"), parts, StorageClass=COLD))
     site.wait(versions=1)
-    [stored] = site.remote.list_objects_v2(Bucket=site.bucket)["Contents"]
+    [name] = names_on_tier(site.remote, site.bucket)
+    [stored] = site.remote.list_objects_v2(Bucket=site.bucket, Prefix=name)["Contents"]
     assert stored["ETag"].endswith('-2"') and stored["StorageClass"] == "STANDARD_IA"
     assert [site.read("large", PartNumber=number) for number in (1, 2)] == parts
     assert site.read("large", Range="bytes=-200005") == parts[0][-5:] + BODY
 
     site.s3.delete_object(**at("large"))
     site.cli.text("job", "run", "tiers", "--wait")
-    assert names_in(site.remote, site.bucket) == [stored["Key"]]
+    assert names_on_tier(site.remote, site.bucket) == [stored["Key"]]
     site.remote.create_multipart_upload(Bucket=site.bucket, Key=stored["Key"])
     site.cli.text("tier", "set", "cold", "--keep-deleted", "0s")
     site.wait(versions=0, unused=0)
+    site.cli.text("class", "unset", COLD)
+    site.cli.text("tier", "remove", "cold")
     assert not {"Versions", "DeleteMarkers"} & set(site.remote.list_object_versions(Bucket=site.bucket))
     assert "Uploads" not in site.remote.list_multipart_uploads(Bucket=site.bucket)
 

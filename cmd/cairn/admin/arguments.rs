@@ -1,5 +1,6 @@
 //! Arguments that several admin commands share.
 
+use std::io::IsTerminal as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
@@ -137,4 +138,14 @@ pub(super) fn optional<T>(
     parse: impl FnOnce(&str) -> Result<T, InvalidName>,
 ) -> Result<Option<T>, InvalidName> {
     matches.get_one::<String>(name).map(|text| parse(text)).transpose()
+}
+
+/// Fails unless the operator types `word`. `purpose` completes the question, as in "take the tier".
+pub(crate) fn ask_for(word: &str, purpose: &str) -> Result<()> {
+    anyhow::ensure!(std::io::stdin().is_terminal(), "nothing was changed: run the command in a terminal, or add --yes");
+    eprint!("type \"{word}\" to {purpose}: ");
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer)?;
+    anyhow::ensure!(answer.trim() == word, "nothing was changed");
+    Ok(())
 }

@@ -37,6 +37,16 @@ record! {
         1 => pub ongoing: bool,
         /// The earliest time at which the copy is deleted.
         2 => pub expires: UnixMillis,
+        /// Whether the version was readable all along. No copy exists, and the state is void from `expires` on. Needs
+        /// format 3.
+        3 => pub in_place: bool,
+    }
+}
+
+impl RestoreState {
+    /// Returns whether the state has ended by itself. That of a real copy lasts until the copy is deleted.
+    pub fn is_void(&self, now: UnixMillis) -> bool {
+        self.in_place && self.expires <= now
     }
 }
 
@@ -149,7 +159,10 @@ impl BodyPlace {
             Self::Inline(place) => place.length,
             Self::Runs(places) => places.runs.iter().map(|run| run.length).sum(),
             Self::Upload(place) => place.parts.bytes(),
-            Self::Tier(place) => place.upload.as_ref().map_or(place.object.length, |upload| upload.parts.bytes()),
+            Self::Tier(place) => match &place.upload {
+                Some(upload) => upload.parts.bytes(),
+                None => place.beginning.unwrap_or(place.object.length),
+            },
         }
     }
 
@@ -243,6 +256,8 @@ record! {
         /// The time of a client's write during a migration, if `order` has a later time: the version below it can be
         /// dated by a source whose clock is ahead. Needs format 2.
         21 => pub written: Option<UnixMillis>,
+        /// Set if a client has restored the version while its bytes were on no archive. Needs format 3.
+        22 => pub restored_in_place: Option<Box<RestoreState>>,
     }
 }
 
@@ -308,9 +323,18 @@ impl VersionRow {
         VersionId::of(self.order, self.null, self.reserved_id, self.foreign_id.as_ref())
     }
 
-    /// Returns the state of the temporary copy of an archived version.
+    /// Returns the state that RestoreObject has left. It may be [void](RestoreState::is_void).
     pub fn restore(&self) -> Option<&RestoreState> {
-        self.body.tier()?.restore.as_ref()
+        match self.body.tier().filter(|place| place.archive) {
+            Some(place) => place.restore.as_ref(),
+            None => self.restored_in_place.as_deref(),
+        }
+    }
+
+    /// Returns whether a client was told that the version is readable at `now`, although it has no copy that would
+    /// survive a move to an archive.
+    pub fn is_restored_in_place(&self, now: UnixMillis) -> bool {
+        self.restore().is_some_and(|state| state.in_place && !state.is_void(now))
     }
 
     pub fn last_modified(&self) -> UnixMillis {

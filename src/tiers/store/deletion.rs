@@ -26,16 +26,18 @@ impl Deletion<'_> {
     /// `uploaded` is the version id from the upload, or empty. It is not enough: a repeated upload has made a second
     /// version, and a copy of the bucket has other ids. A missing object is no error.
     pub(super) async fn run(&self, uploaded: &str) -> Result<(), CallError> {
-        let call = Call::get("").query("versions", "").query("prefix", self.object);
-        let answer = match self.bucket.send(&call).await {
-            Err(error @ CallError::Http(_)) => return Err(error),
-            answer => answer.ok().and_then(|answer| Element::parse(answer.body())),
-        };
-        let Some(listing) = answer.filter(|root| root.name.starts_with("List")) else {
+        let Some(listing) = self.list_versions().await? else {
             return self.delete_unlisted(uploaded).await;
         };
         match &entries_of(&listing, self.object)[..] {
-            [Entry { id, is_marker: false }] if id == "null" => self.delete_unversioned().await?,
+            [Entry { id, is_marker: false }] if id == "null" => {
+                self.delete_unversioned().await?;
+                // If versioning is suspended, MinIO leaves a marker, and its answer does not say so.
+                let left = self.list_versions().await?.map(|listing| entries_of(&listing, self.object));
+                for marker in left.iter().flatten().filter(|entry| entry.is_marker) {
+                    self.delete_version(&marker.id).await?;
+                }
+            }
             // A listing may lag behind the upload.
             [] => self.delete_unlisted(uploaded).await?,
             entries => {
@@ -45,6 +47,16 @@ impl Deletion<'_> {
             }
         }
         if listing.value("IsTruncated") == Some("true") { Err(self.unfinished()) } else { Ok(()) }
+    }
+
+    /// Returns `None` if the server or the key cannot list versions.
+    async fn list_versions(&self) -> Result<Option<Element>, CallError> {
+        let call = Call::get("").query("versions", "").query("prefix", self.object);
+        let answer = match self.bucket.send(&call).await {
+            Err(error @ CallError::Http(_)) => return Err(error),
+            answer => answer.ok().and_then(|answer| Element::parse(answer.body())),
+        };
+        Ok(answer.filter(|root| root.name.starts_with("List")))
     }
 
     /// Serves a key that may not list versions. A read tells the version id of the live object.

@@ -8,7 +8,7 @@ use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_catalog::query::GetTiers;
 use cairn_catalog::rows::{TierList, TierRow};
 use cairn_encryption::KeyRing;
-use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_metadata::{MetadataClient, MetadataError, OutsidePermit, Route};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_s3::auth::SecretKey;
 use cairn_types::{ClusterId, ShardId, TierObjectId};
@@ -26,6 +26,8 @@ pub struct TierStoreParts {
     pub cluster: ClusterId,
     /// Derived from the cluster key. Encrypts the secrets of the tiers and all their objects.
     pub key: KeyRing,
+    /// The setting `lifecycle-moves`.
+    pub moves_at_once: usize,
 }
 
 impl TierStoreParts {
@@ -120,12 +122,16 @@ impl TierStore {
 
     /// Returns a tier with connections and limits of its own. `row` need not be in the list.
     pub fn candidate(&self, row: TierRow) -> Tier {
-        Tier::new(Arc::clone(&self.0.parts), row, Arc::new(Gates::new(&self.0.parts.context.clock)))
+        Tier::new(
+            Arc::clone(&self.0.parts),
+            row,
+            Arc::new(Gates::new(&self.0.parts.context.clock, self.0.parts.moves_at_once)),
+        )
     }
 
     /// Prepares a test of the server that `row` describes.
-    pub fn probe(&self, row: TierRow) -> Probe {
-        Probe::new(self.candidate(row), self.new_object_id())
+    pub fn probe(&self, permit: OutsidePermit, row: TierRow) -> Probe {
+        Probe::new(permit, self.candidate(row), self.new_object_id())
     }
 
     async fn fill(&self, cache: &mut Cache, deadline: Instant) -> Result<(), MetadataError> {

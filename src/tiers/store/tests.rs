@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_encryption::WrappingKey;
-use cairn_metadata::{Directory, MetadataClient};
+use cairn_metadata::{Directory, MetadataClient, OutsidePermit};
 use cairn_runtime::Context;
 use cairn_runtime::sim::SimWorld;
 use cairn_types::{ClusterId, TierObjectId};
@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 
 use crate::fake::{FakeTier, Fault};
 use crate::limits::FIRST_BYTES_WAIT_MAX;
-use crate::{Purpose, Tier, TierError, TierRead, TierStore, TierStoreParts};
+use crate::{Purpose, Tier, TierError, TierPermit, TierRead, TierStore, TierStoreParts};
 
 const ID: TierObjectId = TierObjectId([1; 16]);
 /// Two parts.
@@ -28,9 +28,14 @@ fn simulate(test: impl AsyncFnOnce(&TierStore, &Tier, &FakeTier)) {
         let fake = FakeTier::start(&node.context(), SocketAddr::new(node.address(), 80)).await;
         let metadata = MetadataClient::new(context.clone(), Directory::new());
         let key = WrappingKey::new(Zeroizing::new([5; 32])).into();
-        let store = TierStore::new(TierStoreParts { context, metadata, cluster: ClusterId([9; 16]), key });
+        let store =
+            TierStore::new(TierStoreParts { context, metadata, cluster: ClusterId([9; 16]), key, moves_at_once: 4 });
         test(&store, &store.candidate(fake.row(&store, "cold")), &fake).await;
     });
+}
+
+fn permit() -> TierPermit {
+    TierPermit::for_probe(OutsidePermit::for_test())
 }
 
 fn body(range: Range<u64>) -> Bytes {
@@ -38,7 +43,7 @@ fn body(range: Range<u64>) -> Bytes {
 }
 
 async fn upload(tier: &Tier, id: TierObjectId, length: u64) {
-    tier.upload(id, &[7; 5_000], length, &|range| stream::iter([Ok(body(range))]).boxed()).await.unwrap();
+    tier.upload(&permit(), id, &[7; 5_000], length, &|range| stream::iter([Ok(body(range))]).boxed()).await.unwrap();
 }
 
 async fn read(tier: &Tier, range: Range<u64>) -> Result<Vec<u8>, TierError> {
@@ -56,7 +61,7 @@ fn refusals_errors_inside_a_200_and_cut_answers_are_bridged_without_leftovers() 
             assert!(read(tier, range.clone()).await.unwrap() == body(range));
         }
         assert_eq!(tier.label(ID).await.unwrap().label, [7; 5_000]);
-        tier.delete(ID).await.unwrap();
+        tier.delete(&permit(), ID).await.unwrap();
         assert!(matches!(read(tier, 0..1).await, Err(TierError::Missing { .. })));
     });
 }
@@ -64,13 +69,15 @@ fn refusals_errors_inside_a_200_and_cut_answers_are_bridged_without_leftovers() 
 #[test]
 fn a_failed_upload_is_aborted_and_deleting_removes_the_parts_of_a_cancelled_one() {
     simulate(async |_, tier, fake| {
-        let failed = tier.upload(ID, b"", LENGTH, &|_| stream::iter([Err("a bad disk".into())]).boxed()).await;
+        let failed =
+            tier.upload(&permit(), ID, b"", LENGTH, &|_| stream::iter([Err("a bad disk".into())]).boxed()).await;
         assert!(matches!(failed, Err(TierError::Source(_))));
         assert_eq!(fake.open_uploads(), 0);
-        let endless = tier.upload(ID, b"", LENGTH, &|_| stream::pending().boxed());
+        let allowed = permit();
+        let endless = tier.upload(&allowed, ID, b"", LENGTH, &|_| stream::pending().boxed());
         Context::current().clock.within(Duration::from_secs(5), endless).await.unwrap_err();
         assert_eq!(fake.open_uploads(), 1);
-        tier.delete(ID).await.unwrap();
+        tier.delete(&permit(), ID).await.unwrap();
         assert_eq!((fake.open_uploads(), fake.names().len()), (0, 0));
     });
 }
@@ -111,7 +118,7 @@ fn a_listing_has_only_the_objects_of_its_own_tier() {
         let ids = [1, 2, 3, 4].map(|byte| TierObjectId([byte; 16]));
         join_all(ids.map(|id| upload(tier, id, 1))).await;
         upload(&store.candidate(fake.row(store, "cold2")), TierObjectId([5; 16]), 1).await;
-        store.probe(tier.row().clone()).write().await.unwrap();
+        store.probe(OutsidePermit::for_test(), tier.row().clone()).write().await.unwrap();
         assert_eq!(tier.list(None).await.unwrap(), ids[..3]);
         assert_eq!(tier.list(Some(ids[2])).await.unwrap(), ids[3..]);
         assert_eq!(tier.list(Some(ids[3])).await.unwrap(), []);
@@ -123,7 +130,7 @@ fn a_probe_notices_a_server_that_loses_writes() {
     simulate(async |store, tier, fake| {
         for fault in [Fault::None, Fault::LoseWrites] {
             fake.set_fault(fault);
-            let probe = store.probe(tier.row().clone());
+            let probe = store.probe(OutsidePermit::for_test(), tier.row().clone());
             probe.write().await.unwrap();
             assert_eq!((probe.finish().await.is_ok(), fake.names().len()), (fault == Fault::None, 0));
         }

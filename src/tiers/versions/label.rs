@@ -22,6 +22,8 @@ record! {
         /// The key for which the bytes were written. It differs from `key` after a rename.
         8 => pub home: ObjectKey,
         9 => pub encryption_id: Bytes,
+        /// The fingerprint of the body before each append, with 16 bytes each. Needs format 3.
+        10 => pub beginnings: Bytes,
     }
 }
 

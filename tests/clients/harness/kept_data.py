@@ -22,7 +22,7 @@ from .kept_oss import keep_oss
 from .processes import run
 from .releases import format_of
 from .signing import sha256_hex
-from .tiers import add_tier, fill_bucket, objects_in, small_server, wait_for_counts
+from .tiers import (add_tier, fill_bucket, objects_on_tier, small_server, wait_for_counts)
 from .vault import running_vault
 from .waiting import wait_until
 
@@ -159,7 +159,7 @@ def age(store, tier):
         wait_until(lambda: s3.head_object(Bucket="aging", Key="pool/moved")["StorageClass"], "the version has moved")
     # Otherwise the unpacked store would call the tier's old port, which another program may have by then.
     store.admin.command("job", "pause", "tiers")
-    objects = {name: body.hex() for name, body in objects_in(tier.s3(), "tier").items()}
+    objects = {name: body.hex() for name, body in objects_on_tier(tier.s3(), "tier").items()}
     (store.directory / TIER_FILE).write_text(json.dumps(objects))
 
 

@@ -60,6 +60,15 @@ def objects_in(s3: BaseClient, bucket: str) -> dict[str, bytes]:
     return {name: s3.get_object(Bucket=bucket, Key=name)["Body"].read() for name in names_in(s3, bucket)}
 
 
+def names_on_tier(s3: BaseClient, bucket: str) -> list[str]:
+    """Returns the names in a tier's bucket, without the owner records."""
+    return [name for name in names_in(s3, bucket) if "/owner/" not in name]
+
+
+def objects_on_tier(s3: BaseClient, bucket: str) -> dict[str, bytes]:
+    return {name: s3.get_object(Bucket=bucket, Key=name)["Body"].read() for name in names_on_tier(s3, bucket)}
+
+
 def fill_bucket(s3: BaseClient, bucket: str, objects: dict[str, bytes]) -> None:
     for name, body in objects.items():
         s3.put_object(Bucket=bucket, Key=name, Body=body)

@@ -81,6 +81,15 @@ pub(crate) fn command(words: &Words<'_>) -> Option<CommandBody> {
             },
             ..PutTier::default()
         })),
+        "stamp-tier" => {
+            let stamp = |counter| cairn_catalog::rows::OwnerStamp { term: 0, counter, nonce: 7 };
+            CommandBody::StampTier(Box::new(cairn_catalog::command::StampTier {
+                name: words.text("name").expect("name=").into(),
+                before: words.number("is").map(stamp),
+                after: stamp(words.number("next").expect("next=")),
+                ..Default::default()
+            }))
+        }
         "delete-tier" => CommandBody::DeleteTier(DeleteTier {
             list_version: words.number("is").expect("is="),
             name: words.text("name").expect("name=").into(),

@@ -1,6 +1,7 @@
 //! Moves, restores and recalls on a simulated cluster with faulty tiers.
 
 mod losses;
+mod owner;
 mod support;
 
 use std::time::Duration;
@@ -63,7 +64,7 @@ fn a_crash_at_any_step_of_a_recall_is_finished_by_the_job() {
             cluster.move_to(name.as_str(), "cold").await.unwrap();
             let row = cluster.row(name.as_str()).await;
             let result =
-                crash_at(step, cluster.mover.objects.recall(cluster.bucket.id, &name, &row, StorageClass::Standard))
+                crash_at(step, cluster.mover.objects.recall(cluster.bucket.id, &name, &row))
                     .await;
             cluster.read(name.as_str()).await.unwrap();
             names.push(name);
@@ -178,7 +179,11 @@ fn a_deleted_version_and_a_late_upload_leave_the_tier_after_the_kept_time() {
         cluster.move_to("key", "cold").await.unwrap();
         let label = VersionLabel::of(cluster.bucket.id, &key("key"), &cluster.row("key").await, StorageClass::Glacier);
         let (tier, id) = (cluster.mover.store.get("cold").await.unwrap(), cluster.mover.store.new_object_id());
-        tier.upload(id, &label.encode(), 4, &|_| stream::iter([Ok(Bytes::from("late"))]).boxed()).await.unwrap();
+        tier.upload(&tier.permit_uploads().await.unwrap(), id, &label.encode(), 4, &|_| {
+            stream::iter([Ok(Bytes::from("late"))]).boxed()
+        })
+        .await
+        .unwrap();
         cluster.delete("key").await;
         assert_eq!(cluster.collect().await, (0, 2));
         cluster.sleep(30).await;
