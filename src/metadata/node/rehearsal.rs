@@ -3,8 +3,8 @@
 //! The mark is a file, and no row. So it acts before the first command, and in every format.
 //!
 //! # Invariants
-//! All members of a shard give the same answer: marked and unmarked nodes refuse each other's starts, and a cluster adds
-//! only nodes of its own kind.
+//! All members of a shard give the same answer: marked and unmarked nodes refuse each other's starts, and a cluster
+//! adds only nodes of its own kind.
 
 use cairn_catalog::command::{Command, CommandBody};
 use cairn_catalog::query::Answer;
