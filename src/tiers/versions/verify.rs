@@ -5,7 +5,7 @@ use cairn_catalog::rows::{TierObject, TierObjectRow};
 use cairn_runtime::boxed;
 use cairn_types::TierObjectId;
 
-use super::audit::LostVersion;
+use super::audit::{LostVersion, Page};
 use super::error::MoveError;
 use super::mover::Mover;
 use crate::limits::{CHECK_STEP_TIME, VERIFIED_LOSSES_MAX};
@@ -13,7 +13,7 @@ use crate::{Tier, TierError};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum VerifyDepth {
-    /// Compares names and sizes, and reads the end of one object in each step. Ignores the marks of losses and sets none,
+    /// Compares names and sizes, and reads the label of one object in each step. Ignores the marks of losses and sets none,
     /// so it suits a bucket that is only a candidate for the tier.
     Candidate,
     /// Does the same for the tier's own bucket. Marks the losses, and reads every byte of the marked objects.
@@ -57,9 +57,9 @@ impl Mover {
         let stop = self.context.clock.now() + CHECK_STEP_TIME;
         for row in &page.rows {
             let id = row.object.id;
-            // An object that the listing lacks may have arrived since, so only a read decides.
+            // An object may have arrived since the listing, so only a read decides.
             if depth.reads_all_of(row) || step.checked == 0 || !page.confirms(tier, row) {
-                step.lost.extend(self.verify_object(tier, row, depth).await?);
+                step.lost.extend(self.verify_object(tier, &page, row, depth).await?);
             }
             step.checked += 1;
             if step.lost.len() == VERIFIED_LOSSES_MAX || self.context.clock.now() > stop {
@@ -72,12 +72,14 @@ impl Mover {
     async fn verify_object(
         &self,
         tier: &Tier,
+        page: &Page,
         row: &TierObjectRow,
         depth: VerifyDepth,
     ) -> Result<Option<LostObject>, MoveError> {
         let TierObject { id, length, .. } = row.object;
         let read = match depth.reads_all_of(row) {
             true => self.marks().prove_whole(tier, row).await,
+            false if page.confirms(tier, row) => tier.authenticate(id, length, 0..0).await,
             false => tier.check_end(id, length).await,
         };
         let Err(error) = read else { return Ok(None) };
