@@ -115,6 +115,7 @@ def survivors(key, history, rules):
     def fitting(version, *kinds):
         return [each for each in rules if each.kind in kinds and each.fits(version)]
 
+    written_last = history[-1]
     if not history[-1].is_marker and fitting(history[-1], "days", "date"):
         history = [*history, Version(True)]
     current, *old = reversed(history)
@@ -123,7 +124,9 @@ def survivors(key, history, rules):
         return []
     for version in (current, *old):
         # These objects are so small that only a rule with a size moves them.
-        moves = [each for each in fitting(version, "move" if version is current else "move old") if each.above]
+        # A version moves before a delete marker hides it.
+        kinds = ["move"] * (version is written_last) + ["move old"] * (version is not current)
+        moves = [each for each in fitting(version, *kinds) if each.above]
         version.storage_class = max((each.storage_class for each in moves), key=CLASSES.index, default="STANDARD")
     return [current, *old]
 
@@ -157,6 +160,7 @@ def test_overlapping_rules_leave_what_the_model_leaves_while_the_replicator_is_k
     histories, rules = random_histories(seeded_random), [random_rule(seeded_random) for _ in range(RULES)]
     with ThreadPoolExecutor(WRITERS) as pool:
         list(pool.map(lambda first: write(cluster, list(histories.items())[first::WRITERS]), range(WRITERS)))
+    all_are_a_day_old = time.monotonic() + 1
     written = {(key, version.id) for key, history in histories.items() for version in history}
     expected = Counter(
         (key, version.id, None if version.is_marker else version.storage_class)
@@ -171,6 +175,8 @@ def test_overlapping_rules_leave_what_the_model_leaves_while_the_replicator_is_k
             each["actions"] for each in cluster.admin.show("lifecycle", "preview", BUCKET, "--at", soon)["rules"]
         )
 
+    # Otherwise a past date could hide the last versions before their moves are due.
+    wait_until(lambda: time.monotonic() > all_are_a_day_old, "a short day has passed")
     set_rules(s3, BUCKET, *(each.to_s3(f"rule-{number}") for number, each in enumerate(rules)))
     kills, next_kill = 0, time.monotonic() + KILL_SECONDS / 2
     while kills % KILLS_PER_PREVIEW or has_work():

@@ -291,6 +291,15 @@ const KEYS: &[Key] = &[
         ),
     ),
     with_default(
+        "4",
+        one(
+            "lifecycle-moves",
+            DATA_PATH,
+            "number, 1 to 128",
+            "objects of one bucket that a replicator moves to one storage class at the same time",
+        ),
+    ),
+    with_default(
         "loopback",
         one(
             "insecure-sse-c",

@@ -94,6 +94,7 @@ pub struct S3Settings {
 pub struct DataPathSettings {
     pub encrypt_all: EncryptAll,
     pub lifecycle_day: Duration,
+    pub lifecycle_moves: usize,
     pub bucket_log_interval: Duration,
     /// File of the cluster key. Mutually exclusive with `cluster_key`.
     pub cluster_key_file: Option<PathBuf>,
@@ -490,6 +491,7 @@ impl<'a> Reader<'a> {
         let encrypt_all = self.required("encrypt-all", value::boolean);
         let inline_bytes_max = self.required("inline-limit", |text| value::size(text, 0, 64 * KIB));
         let lifecycle_day = self.required("lifecycle-day", value::day);
+        let lifecycle_moves = self.required("lifecycle-moves", value::moves);
         let bucket_log_interval = self.required("bucket-log-interval", value::day);
         let import_roots: Vec<_> = self.resolved.list("import-roots").iter().map(PathBuf::from).collect();
         for root in import_roots.iter().filter(|root| root.is_relative() || root.iter().any(|name| name == "..")) {
@@ -498,6 +500,7 @@ impl<'a> Reader<'a> {
         Some(DataPathSettings {
             import_roots,
             lifecycle_day: lifecycle_day?,
+            lifecycle_moves: lifecycle_moves?,
             bucket_log_interval: bucket_log_interval?,
             encrypt_all: if encrypt_all? { EncryptAll::On } else { EncryptAll::Off },
             cluster_key_file: self.path("cluster-key-file"),

@@ -72,6 +72,14 @@ pub(crate) fn number(text: &str, least: u64) -> Result<u64, String> {
     if number < least { Err(format!("{text} is too small: the minimum is {least}")) } else { Ok(number) }
 }
 
+/// Parses the number of moves in flight. They come from one page of 250 versions, so a higher number would gain little.
+pub(crate) fn moves(text: &str) -> Result<usize, String> {
+    match number(text, 1)? {
+        moves @ ..=128 => Ok(moves as usize),
+        _ => Err(format!("{text} is too large: the maximum is 128")),
+    }
+}
+
 pub(crate) fn ratio(text: &str) -> Result<f64, String> {
     let ratio = text.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
     ratio.ok_or_else(|| format!("{text:?} is not a number from 0 to 1"))

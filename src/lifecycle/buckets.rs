@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cairn_catalog::query::ListSharesWithClasses;
 use cairn_jobs::{JobError, buckets_with_rules};
-use cairn_metadata::{MetadataClient, MetadataError, Route};
+use cairn_metadata::{MetadataClient, MetadataError, NoPermit, Route};
 use cairn_model::Model;
 use cairn_types::s3::StorageClass;
 use cairn_types::{BucketId, ConfigVersion, ShardId};
@@ -27,10 +27,13 @@ pub(crate) struct BucketList {
     pub(crate) failure: Option<JobError>,
 }
 
-pub(crate) async fn buckets_to_walk(model: &Model) -> Result<BucketList, JobError> {
+/// Returns `None` while nothing may expire or move.
+pub(crate) async fn buckets_to_walk(model: &Model) -> Result<Option<BucketList>, JobError> {
     let client = model.metadata();
-    if client.has_unfinished_restore(deadline(client)).await? {
-        return Err(JobError::new("nothing expires or moves until `cairn admin metadata finish-restore`"));
+    match client.permit_deletion(deadline(client)).await {
+        Ok(_) => {}
+        Err(NoPermit::Doubt(_)) => return Ok(None),
+        Err(NoPermit::Unknown(error)) => return Err(error.into()),
     }
     let mut buckets = BTreeMap::<BucketId, Reasons>::new();
     for scope in buckets_with_rules(client).await? {
@@ -38,7 +41,7 @@ pub(crate) async fn buckets_to_walk(model: &Model) -> Result<BucketList, JobErro
     }
     let classes = classes_of_tiers(model).await?;
     if classes.is_empty() {
-        return Ok(BucketList { buckets, failure: None });
+        return Ok(Some(BucketList { buckets, failure: None }));
     }
     let shards = client.data_shards(deadline(client)).await?;
     let answers = join_all(shards.into_iter().map(|shard| with_local_bytes(client, shard, &classes))).await;
@@ -47,7 +50,7 @@ pub(crate) async fn buckets_to_walk(model: &Model) -> Result<BucketList, JobErro
     for bucket in answers.into_iter().flat_map(Result::unwrap_or_default) {
         buckets.entry(bucket).or_default().has_bytes_for_tiers = true;
     }
-    Ok(BucketList { buckets, failure })
+    Ok(Some(BucketList { buckets, failure }))
 }
 
 pub(crate) async fn classes_of_tiers(model: &Model) -> Result<Vec<StorageClass>, MetadataError> {

@@ -40,7 +40,7 @@ pub struct WalkJob {
 }
 
 enum Event {
-    Looked { buckets: Result<BucketList, JobError>, request: Option<u64> },
+    Looked { buckets: Result<Option<BucketList>, JobError>, request: Option<u64> },
     Walked(WalkOrder, WalkReport),
     Moved(MoveOrder, MoveReport),
 }
@@ -73,7 +73,8 @@ impl WalkJob {
         let (pass, now, mut schedule) = (turns.pass, turns.clock().wall(), self.schedule.lock());
         let is_look = matches!(event, Event::Looked { .. });
         match event {
-            Event::Looked { buckets: Ok(BucketList { mut buckets, failure }), request } => {
+            Event::Looked { buckets: Ok(None), .. } => return Ok(true),
+            Event::Looked { buckets: Ok(Some(BucketList { mut buckets, failure })), request } => {
                 buckets.retain(|bucket, _| pass.owns(*bucket));
                 // Other buckets may keep the pass going for days, and an operator must not have to wait for its end.
                 if request.is_some_and(|request| schedule.has_served(request)) {

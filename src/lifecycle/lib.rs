@@ -14,6 +14,7 @@
 
 mod access_log;
 mod buckets;
+mod expiry;
 mod job;
 mod limits;
 mod moves;

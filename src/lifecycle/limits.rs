@@ -16,9 +16,6 @@ pub(crate) const WALKS_AT_ONCE: usize = 4;
 /// Buckets whose versions move to one class at the same time. Each class has its own places, because a tier may hang.
 pub(crate) const MOVING_BUCKETS_PER_CLASS: usize = 2;
 
-/// Versions that one turn moves at the same time, to hide the round trips to a tier.
-pub(crate) const MOVES_PER_TURN_AT_ONCE: usize = 4;
-
 /// A turn begins no further page or move after this time. A crash loses as much work of a walk.
 pub(crate) const TURN: Duration = Duration::from_secs(2);
 

@@ -6,11 +6,12 @@ use bytes::Bytes;
 use cairn_catalog::command::{BucketScope, KeyScope};
 use cairn_catalog::keys::successor;
 use cairn_catalog::query::{
-    GetUpload, ListPosition, ListUploads, ListedUpload, PagedList, VersionCursor, WalkPage, WalkVersions,
+    GetUpload, ListPosition, ListUploads, ListedUpload, PagedList, VersionCursor, WalkPage, WalkVersions, WalkedVersion,
 };
 use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::Instant;
+use cairn_types::{BucketId, ConfigVersion, ObjectKey, VersionOrder};
 
 use crate::limits::{ENTRIES_PER_PAGE, QUERY_WAIT_MAX};
 
@@ -70,6 +71,24 @@ impl<'a> Pages<'a> {
             found => Ok(found?.part_bytes),
         }
     }
+}
+
+/// Returns a version as it is now, whatever the bucket's configuration is. Returns `None` if the version is gone.
+pub(crate) async fn read_again(
+    client: &MetadataClient,
+    bucket: BucketId,
+    key: &ObjectKey,
+    order: VersionOrder,
+) -> Result<Option<WalkedVersion>, MetadataError> {
+    let query = WalkVersions {
+        scope: BucketScope { bucket, config_version: ConfigVersion(u64::MAX) },
+        from: VersionCursor::before(key, order),
+        until: VersionCursor::after_key(key),
+        max: 1,
+        ..WalkVersions::default()
+    };
+    let page = client.query(Route::Key(bucket, key.as_bytes()), query, deadline(client)).await?;
+    Ok(page.entries.into_iter().find(|found| found.key == *key && found.row.order == order))
 }
 
 pub(crate) fn deadline(client: &MetadataClient) -> Instant {

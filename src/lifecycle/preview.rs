@@ -104,7 +104,7 @@ impl Perform for PreviewLifecycle {
         let mut place = self.continuation(&loaded)?;
 
         let clock = &by.model.context().clock;
-        let ruled = RuledBucket::new(&by.model, &loaded.bucket, Some(rules), &loaded.map);
+        let ruled = RuledBucket::new(&by.model, &loaded, Some(rules));
         let mut preview = LifecyclePreview::new(rules, self.at.map_or_else(|| clock.wall(), UnixMillis));
         preview.read(&ruled, &mut place, clock).await.map_err(|error| self.error_of(error))?;
         preview.next = (place.stage != Stage::Done).then(|| BASE64_STANDARD.encode(place.encode()));
@@ -249,19 +249,20 @@ impl LifecyclePreview {
                 .filter(|marker| version.row.null && marker.key == *key && (marker.rule as usize) < self.rules.len())
                 .map(|marker| Step { action: Action::Remove, at: UnixMillis(self.at), rule: marker.rule as usize });
             let removal = verdict.due.filter(|step| step.action == Action::Remove);
-            let Some(step) = removal.or(replacement).or(verdict.due) else { continue };
-            // Unless versioning is enabled, a delete marker replaces the null version, even an older one.
-            let is_versioned = ruled.view.versioning_of(&[key]) == VersioningMode::Enabled;
-            let survives = is_versioned || !version.row.null;
-            if step.action == Action::Expire && survives && !is_versioned {
-                *null_marker = Some(NullMarker { key: key.clone(), rule: step.rule as u32 });
+            let is_versioned = ruled.ruled_view.view.versioning_of(&[key]) == VersioningMode::Enabled;
+            let survives = ruled.survives_expiry(version);
+            for step in removal.or(replacement).or(verdict.due).into_iter().chain(verdict.then) {
+                // Unless versioning is enabled, a delete marker replaces the null version, even an older one.
+                if step.action == Action::Expire && survives && !is_versioned {
+                    *null_marker = Some(NullMarker { key: key.clone(), rule: step.rule as u32 });
+                }
+                let action = match step.action {
+                    Action::Transition(class) => format!("move to {}", class.as_str()),
+                    Action::Expire if survives => "hide".to_owned(),
+                    Action::Expire | Action::Remove | Action::Abort => "remove".to_owned(),
+                };
+                self.count(step, action, key, size);
             }
-            let action = match step.action {
-                Action::Transition(class) => format!("move to {}", class.as_str()),
-                Action::Expire if survives => "hide".to_owned(),
-                Action::Expire | Action::Remove | Action::Abort => "remove".to_owned(),
-            };
-            self.count(step, action, key, size);
         }
         Ok(if page.next.is_end() { Stage::Done } else { Stage::Versions(page.next) })
     }

@@ -68,6 +68,8 @@ pub(crate) struct MoveOrder {
 pub(crate) struct MoveReport {
     pub(crate) next: VersionCursor,
     pub(crate) moved: usize,
+    /// Whether a move is still due, because the shard has refused it or it has to wait. That is no problem.
+    pub(crate) has_leftovers: bool,
     pub(crate) is_interrupted: bool,
     /// Whether the bucket's account is disabled.
     pub(crate) is_paused: bool,
@@ -97,7 +99,7 @@ struct Round {
     /// The last request for which these moves have succeeded or failed.
     served: u64,
     next: VersionCursor,
-    /// Set if a move of this round has failed: when the next round may begin.
+    /// Set if a move of this round has failed or is left over: when the next round may begin.
     retry_at: Option<UnixMillis>,
     /// The last failure. It stays until a whole round succeeds.
     problem: Option<String>,
@@ -202,6 +204,8 @@ impl Schedule {
         }
         if report.problem.is_some() {
             (round.problem, round.retry_at) = (report.problem, Some(retry_at));
+        } else if report.has_leftovers {
+            round.retry_at = Some(retry_at);
         } else if round.next.is_end() && round.retry_at.is_none() {
             round.problem = None;
         }
@@ -241,12 +245,23 @@ impl Schedule {
     /// Returns the earliest date of an action that is not done. It may lie in the future.
     pub(crate) fn oldest_action(&self) -> Option<UnixMillis> {
         let rounds = self.buckets.values().flat_map(|entry| entry.rounds.values());
-        let moves = rounds.filter(|round| !round.next.is_end() || round.problem.is_some()).map(|round| round.due_since);
+        let moves = rounds.filter(|round| !round.next.is_end() || round.has_failed()).map(|round| round.due_since);
         self.buckets.values().filter_map(|entry| entry.walk.oldest_action).chain(moves).min()
+    }
+
+    /// Returns whether the present round of moves to `class`, or the one before it, has passed over a version.
+    pub(crate) fn has_failed_moves(&self, bucket: BucketId, class: StorageClass) -> bool {
+        self.buckets.get(&bucket).and_then(|entry| entry.rounds.get(&class)).is_some_and(Round::has_failed)
     }
 
     pub(crate) fn running_walks(&self) -> usize {
         self.walks.running
+    }
+}
+
+impl Round {
+    fn has_failed(&self) -> bool {
+        self.problem.is_some() || self.retry_at.is_some()
     }
 }
 

@@ -12,13 +12,13 @@ use cairn_jobs::{JobError, Pass};
 use cairn_metadata::{MetadataError, Route, record_configuration};
 use cairn_model::Model;
 use cairn_model::buckets::Bucket;
-use cairn_objects::{BucketRefusal, ObjectError};
+use cairn_objects::{BucketRefusal, ObjectError, RuleFacts};
 use cairn_placement::ClusterMap;
 use cairn_runtime::{Clock, Instant};
-use cairn_types::BucketId;
+use cairn_types::{BucketId, ConfigVersion};
 use parking_lot::Mutex;
 
-use crate::limits::RESTED_WORK_MAX;
+use crate::limits::{LOOK_PAUSE_MIN, RESTED_WORK_MAX};
 use crate::pages::deadline;
 use crate::ruled_bucket::RuledBucket;
 use crate::schedule::Schedule;
@@ -41,12 +41,17 @@ pub(crate) struct Loaded {
     /// `NAME` or `NAMESPACE:NAME`.
     pub(crate) name: String,
     pub(crate) bucket: Arc<Bucket>,
+    pub(crate) facts: RuleFacts,
     pub(crate) map: Arc<ClusterMap>,
 }
 
 /// Why a turn has ended early.
 pub(crate) enum Interruption {
-    /// The configuration has changed, the bucket is being deleted, or another replicator has the bucket.
+    /// The bucket has this newer configuration.
+    Reconfigured(ConfigVersion),
+    /// The permit to delete is withheld.
+    InDoubt,
+    /// The bucket is being deleted, or another replicator has the bucket.
     Overtaken,
     /// The creator of the bucket crashed before every shard knew the bucket.
     Unrecorded,
@@ -77,10 +82,20 @@ impl Turns<'_> {
         self.pass.rest(now.checked_sub(work).unwrap_or(began)).await;
     }
 
+    /// Returns whether the next turn can follow without waiting for a look. Otherwise a tool that sets the bucket's
+    /// tags every few seconds would leave little time for work.
+    pub(crate) async fn can_go_on(&self, bucket: BucketId, interruption: &Interruption) -> bool {
+        let Interruption::Reconfigured(newer) = interruption else { return false };
+        self.clock().sleep(LOOK_PAUSE_MIN).await;
+        self.load(bucket).await.is_ok_and(|loaded| loaded.bucket.config_version >= *newer)
+    }
+
     /// Mends the cause of an interruption if possible. Returns the problem that the operator should see.
     pub(crate) async fn problem_of(&self, bucket: BucketId, interruption: Interruption) -> Option<String> {
         match interruption {
-            Interruption::Overtaken | Interruption::Paused => None,
+            Interruption::Reconfigured(_) | Interruption::InDoubt | Interruption::Overtaken | Interruption::Paused => {
+                None
+            }
             Interruption::Failed(error) => Some(error.to_string()),
             Interruption::Unrecorded => {
                 let session = self.model.objects().session();
@@ -121,13 +136,14 @@ impl Loaded {
             "" => found.row.name.as_str().to_owned(),
             namespace => format!("{namespace}:{}", found.row.name.as_str()),
         };
-        Ok(Self { name, bucket: Arc::new(Bucket::of(*found)), map: model.objects().cluster_map().await? })
+        let facts = RuleFacts::of(&found);
+        Ok(Self { name, bucket: Arc::new(Bucket::of(*found)), facts, map: model.objects().cluster_map().await? })
     }
 
     /// Returns the bucket under its own rules. Unreadable rules order nothing.
     pub(crate) fn ruled<'a>(&'a self, model: &'a Model) -> RuledBucket<'a> {
         let rules = self.bucket.lifecycle().unwrap_or(None).filter(|_| !self.has_source());
-        RuledBucket::new(model, &self.bucket, rules, &self.map)
+        RuledBucket::new(model, self, rules)
     }
 
     /// Returns whether a migration is under way. The rules then wait, or they would delete behind its comparison.
@@ -140,6 +156,8 @@ impl From<ObjectError> for Interruption {
     fn from(error: ObjectError) -> Self {
         match error {
             ObjectError::Bucket(BucketRefusal::Unknown) => Self::Unrecorded,
+            ObjectError::Bucket(BucketRefusal::Stale(newer)) => Self::Reconfigured(newer),
+            ObjectError::Metadata(MetadataError::Refused(Refusal::RestoreUnfinished)) => Self::InDoubt,
             ObjectError::Bucket(_)
             | ObjectError::Metadata(MetadataError::Refused(Refusal::NoSuchBucket | Refusal::VersionDiffers(_))) => {
                 Self::Overtaken

@@ -14,6 +14,7 @@ use cairn_s3::lifecycle::DOCUMENT;
 use cairn_types::record::Record;
 use cairn_types::{Digest128, UnixMillis};
 
+use crate::expiry::DueExpiry;
 use crate::limits::TURN;
 use crate::pages::Pages;
 use crate::progress::{DueMoves, Progress, Stage};
@@ -25,7 +26,7 @@ use crate::turn::{Interruption, Loaded, Turns};
 pub(crate) async fn take_turn(turns: &Turns<'_>, order: WalkOrder) -> WalkReport {
     let mut report = WalkReport::default();
     if let Err(interruption) = load_and_walk(turns, order, &mut report).await {
-        report.is_interrupted = true;
+        report.is_interrupted = !turns.can_go_on(order.bucket, &interruption).await;
         report.is_paused = matches!(interruption, Interruption::Paused);
         report.problems.extend(turns.problem_of(order.bucket, interruption).await);
     }
@@ -38,8 +39,10 @@ async fn load_and_walk(turns: &Turns<'_>, order: WalkOrder, report: &mut WalkRep
     if let Err(error) = loaded.bucket.lifecycle() {
         report.problems.push(format!("{error}: set the rules again"));
     }
-    let mut walk = Walk::resume(turns, order, &loaded, turns.pass.place(order.bucket).await?);
-    if walk.progress.stage == Stage::Done && walk.next_walk().is_some_and(|next| next <= turns.clock().wall()) {
+    let place = turns.pass.place(order.bucket).await?;
+    let now = turns.model.objects().permit_actions().await?.now();
+    let mut walk = Walk::resume(turns, order, &loaded, place, now);
+    if walk.progress.stage == Stage::Done && walk.is_next_due() {
         walk.begin().await;
     }
     // A page that fails leaves the place and the reports as they were, so the pages before it can be stored.
@@ -63,10 +66,12 @@ struct Walk<'a> {
     place: Place,
     progress: Progress,
     reports: Reports,
+    /// The trusted time at the start of the turn. Walks follow it, so one begins as soon as a new time is accepted.
+    now: UnixMillis,
 }
 
 impl<'a> Walk<'a> {
-    fn resume(turns: &'a Turns<'a>, order: WalkOrder, loaded: &'a Loaded, place: Place) -> Self {
+    fn resume(turns: &'a Turns<'a>, order: WalkOrder, loaded: &'a Loaded, place: Place, now: UnixMillis) -> Self {
         let progress = Progress::decode(place.bytes.clone()).unwrap_or_else(|error| {
             tracing::warn!(bucket = loaded.name, %error, "the walk begins again, because its place cannot be read");
             Progress::default()
@@ -74,7 +79,12 @@ impl<'a> Walk<'a> {
         let reports = turns.inventory.open(Arc::clone(&loaded.bucket), progress.reports.clone());
         let document = loaded.bucket.document(DOCUMENT).filter(|_| !loaded.has_source());
         let rules = document.map(|document| Digest128::of(0, document));
-        Self { turns, order, ruled: loaded.ruled(turns.model), rules, place, progress, reports }
+        Self { turns, order, ruled: loaded.ruled(turns.model), rules, place, progress, reports, now }
+    }
+
+    fn is_next_due(&self) -> bool {
+        self.next_walk_without_reports().is_some_and(|next| next <= self.now)
+            || self.reports.next_due().is_some_and(|next| next <= self.turns.clock().wall())
     }
 
     /// Returns when the walk after this one is due.
@@ -85,7 +95,7 @@ impl<'a> Walk<'a> {
     fn next_walk_without_reports(&self) -> Option<UnixMillis> {
         let Progress { began, rules, request, .. } = self.progress;
         // A walk that seems to begin in the future was timed by a wrong clock, and must not put off the next one.
-        let was_clock_wrong = began > self.turns.timing.retry_after(self.turns.clock().wall());
+        let was_clock_wrong = began > self.turns.timing.retry_after(self.now);
         if rules != self.rules.unwrap_or_default() || request < self.order.request || was_clock_wrong {
             return Some(UnixMillis(0));
         }
@@ -98,7 +108,7 @@ impl<'a> Walk<'a> {
             self.reports.retry_failed();
         }
         self.reports.begin().await;
-        let now = self.turns.clock().wall();
+        let now = self.now;
         // A report that its destination refuses every hour must not cost a walk every hour.
         if self.reports.prefixes().is_empty() && self.next_walk_without_reports().is_none_or(|next| next > now) {
             return self.finish().await;
@@ -145,7 +155,13 @@ impl<'a> Walk<'a> {
 
     async fn abort_page(&mut self, pages: &Pages<'_>, after: ListPosition) -> Result<Stage, Interruption> {
         let page = pages.uploads(after).await?;
-        let (now, mut due) = (self.turns.clock().wall(), Vec::new());
+        let next = page.next.map_or(Stage::Versions(VersionCursor::start()), Stage::Uploads);
+        if page.entries.is_empty() {
+            return Ok(next);
+        }
+        let permit = self.turns.model.objects().permit_actions().await?;
+        let now = permit.now();
+        let mut due = Vec::new();
         for upload in page.entries {
             match self.ruled.abort_of(&upload).map(|step| step.at) {
                 Some(at) if at <= now => due.push(DueUpload { key: upload.key, upload: upload.upload, due: at }),
@@ -155,32 +171,38 @@ impl<'a> Walk<'a> {
         if !due.is_empty() {
             self.progress.due_since.get_or_insert(self.progress.began);
             let keys: Vec<_> = due.iter().map(|upload| upload.key.clone()).collect();
-            let outcomes = self.turns.model.objects().expire_uploads(&self.ruled.view, due).await?;
+            let outcomes = self.turns.model.objects().expire_uploads(&permit, &self.ruled.ruled_view, due).await?;
             self.turns.log_uploads(self.ruled.bucket, &keys, &outcomes);
-            self.note_outcomes(&outcomes);
+            self.turns.count(&outcomes);
+            self.note_refusals(outcomes.contains(&ActionOutcome::NotDue));
         }
-        Ok(page.next.map_or(Stage::Versions(VersionCursor::start()), Stage::Uploads))
+        Ok(next)
     }
 
     async fn expire_page(&mut self, pages: &Pages<'_>, from: &VersionCursor) -> Result<Stage, Interruption> {
+        let permit = self.turns.model.objects().permit_actions().await?;
         let page = pages.versions(from).await?;
-        let (now, mut due, mut held) = (self.turns.clock().wall(), Vec::new(), 0);
+        let mut due = Vec::new();
+        let mut held = 0;
         for version in &page.entries {
-            let verdict = self.ruled.verdict(version, now);
+            let verdict = self.ruled.verdict(version, permit.now());
             self.leave_for_later(verdict.upcoming);
             held += usize::from(verdict.held.is_some());
-            match self.ruled.due_move(version, &verdict) {
-                Some(due_move) => self.note_move(version, &due_move),
-                None => due.extend(verdict.due.map(|step| (version, self.ruled.decision(version, step.at)))),
-            }
+            let expiry = match self.ruled.due_move(version, &verdict, permit.now()) {
+                // A dead tier or a full pool must not keep an expired object visible.
+                Some(due_move) if verdict.then.is_some() && self.is_stuck(&due_move) => verdict.then,
+                Some(due_move) => {
+                    self.note_move(version, &due_move);
+                    None
+                }
+                None => verdict.expiry(),
+            };
+            due.extend(expiry.map(|step| DueExpiry { version: version.clone(), at: step.at }));
         }
         if !due.is_empty() {
             self.progress.due_since.get_or_insert(self.progress.began);
-            let owner = &self.ruled.bucket.access.owner;
-            let (versions, due): (Vec<_>, Vec<_>) = due.into_iter().unzip();
-            let outcomes = self.turns.model.objects().expire(&self.ruled.view, owner, due).await?;
-            self.turns.log_versions(self.ruled.bucket, &versions, &outcomes);
-            self.note_outcomes(&outcomes);
+            let has_refusals = self.turns.expire(&permit, &self.ruled, due).await?;
+            self.note_refusals(has_refusals);
         }
         self.reports.add(&page.entries);
         self.turns.count_as("held", held);
@@ -193,12 +215,16 @@ impl<'a> Walk<'a> {
         self.progress.upcoming = earlier(self.progress.upcoming, date);
     }
 
-    fn note_outcomes(&mut self, outcomes: &[ActionOutcome]) {
-        self.turns.count(outcomes);
-        // The clocks of this process and of the shard disagree. The age of the action keeps growing in the metric.
-        if outcomes.contains(&ActionOutcome::NotDue) {
+    /// Lets the age of refused actions keep growing in the metric. Either clients change their versions all the time,
+    /// or the clocks of this process and of the shard disagree.
+    fn note_refusals(&mut self, has_refusals: bool) {
+        if has_refusals {
             self.leave_for_later(self.progress.due_since);
         }
+    }
+
+    fn is_stuck(&self, due: &DueMove) -> bool {
+        self.turns.schedule.lock().has_failed_moves(self.order.bucket, due.class)
     }
 
     fn note_move(&mut self, version: &WalkedVersion, due: &DueMove) {

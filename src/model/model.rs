@@ -79,6 +79,7 @@ impl Model {
             metadata: metadata.clone(),
             cluster,
             key: cluster_key.wrapping("tiers"),
+            moves_at_once: settings.lifecycle_moves,
         });
         cairn_tiers::read_through(&objects, &tier_store);
         let remotes = Remotes::new(context.clone(), objects.session().clone(), cluster_key.wrapping("remotes"));

@@ -17,6 +17,8 @@ pub struct ModelSettings {
     pub finish_upgrade_after: Option<Duration>,
     /// The length of a day for lifecycle rules, restored copies and inventories. Only tests shorten it.
     pub lifecycle_day: Duration,
+    /// Versions of one bucket that move to one class at the same time.
+    pub lifecycle_moves: usize,
     /// Time from the first line of a log object to its delivery, unless the bucket sets its own.
     pub bucket_log_interval: Duration,
     pub outbound_allow: OutboundAllow,
@@ -36,6 +38,7 @@ impl ModelSettings {
             own_addresses: Vec::new(),
             finish_upgrade_after: None,
             lifecycle_day: Self::REAL_DAY,
+            lifecycle_moves: 4,
             bucket_log_interval: Duration::from_secs(5 * 60),
             outbound_allow: OutboundAllow::default(),
             import_roots: Vec::new(),

@@ -54,6 +54,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
     let settings = ModelSettings {
         encrypt_all: config.data_path.encrypt_all,
         lifecycle_day: config.data_path.lifecycle_day,
+        lifecycle_moves: config.data_path.lifecycle_moves,
         outbound_allow: config.outbound_allow,
         import_roots: config.data_path.import_roots.clone(),
         bucket_log_interval: config.data_path.bucket_log_interval,

@@ -81,7 +81,7 @@ impl Objects {
                 && source.facts.size == append.offset
             {
                 check_readable(source).map_err(ObjectError::Tiered)?;
-                match self.recall(bucket.id, &append.key, source, source.meta.class).await {
+                match self.recall_now(bucket.id, &append.key, source).await {
                     Ok(()) | Err(ObjectError::NoSuchVersion) => {}
                     Err(error) => return Err(error),
                 }

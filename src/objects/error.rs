@@ -63,6 +63,8 @@ pub enum ObjectError {
     Tiered(#[source] StreamError),
     #[error("could not store the bytes that came back from their tier")]
     NotCopiedBack(#[source] StageError<StreamError>),
+    #[error("the bytes stay on their tier, because the disks would become nearly full: add a disk or free some space")]
+    NoRoomForCopy,
 
     /// The key has no such upload.
     #[error("no such upload")]
@@ -177,6 +179,7 @@ impl HasKind for ObjectError {
             | Self::SizeMismatch(_)
             | Self::BadDigest(_)
             | Self::ChecksumMissing(_) => ErrorKind::Invalid,
+            Self::NoRoomForCopy => ErrorKind::Unavailable,
             Self::Sealed(_) => ErrorKind::Corrupt,
             Self::Tiered(source) => source.kind(),
             Self::NotCopiedBack(source) => source.kind(),

@@ -52,6 +52,7 @@ pub use checksum::{checksum_value, decrypt_part_checksums, decrypt_part_state};
 pub use delete::DeleteRequest;
 pub use error::{BlobError, BucketRefusal, ObjectError, StageError, StreamError};
 pub use import::ImportRequest;
+pub use lifecycle::{RuleFacts, RuledView};
 pub use list::{ListPage, ListRequest};
 pub use objects::Objects;
 pub use put::{PutRequest, ReplaceRequest};
@@ -61,7 +62,7 @@ pub use rename::RenameRequest;
 pub use settings::{Settings, SettingsError};
 pub use stage::{BodySeal, Measured, SealedETag, StageTarget, Staged, VerifiedChecksum};
 pub use tiered::KeepCopy;
-pub use transition::TransitionError;
+pub use transition::{Decider, DueTransition, TransitionError};
 pub use update::UpdateRequest;
 pub use upload::{CompleteParts, ListedUploadPart, NewUpload, PutPart, UploadPartPage, UploadParts};
 

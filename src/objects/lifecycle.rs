@@ -9,98 +9,173 @@
 
 use std::cmp::Ordering;
 
+use bytes::Bytes;
 use cairn_catalog::command::{
-    ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, TypedCommand,
+    BucketScope, ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions,
+    TypedCommand,
 };
 use cairn_catalog::limits::ACTIONS_PER_COMMAND_MAX;
-use cairn_catalog::query::FindBucket;
+use cairn_catalog::query::{BucketFound, FindBucket};
 use cairn_catalog::reply::{Acted, ActionOutcome, Refusal};
-use cairn_metadata::{MetadataError, Route};
+use cairn_catalog::rows::{BucketState, SOURCE_DOCUMENT, VersioningMode};
+use cairn_metadata::{DeletionPermit, MetadataError, NoPermit, Route};
 use cairn_runtime::boxed;
+use cairn_s3::operation::BucketConfiguration;
 use cairn_types::planted::Bug;
-use cairn_types::{CanonicalId, ObjectKey};
+use cairn_types::{CanonicalId, ConfigVersion, ObjectKey, UnixMillis};
 
 use crate::bucket_view::BucketView;
 use crate::error::{BucketRefusal, ObjectError};
+use crate::limits::ACTION_TRIES_MAX;
 use crate::objects::{Objects, unexpected_answer};
 
+/// A bucket as it was when its rules ordered an action.
+#[derive(Clone, Debug)]
+pub struct RuledView {
+    pub view: BucketView,
+    /// The action holds under every later configuration with these facts. Without them, it holds under no other.
+    pub facts: Option<RuleFacts>,
+}
+
+/// The parts of a bucket's configuration that can make an action wrong. Tags, policies and the like cannot.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RuleFacts {
+    owner: CanonicalId,
+    state: BucketState,
+    versioning: VersioningMode,
+    documents: [Option<Bytes>; 4],
+}
+
+impl RuleFacts {
+    pub fn of(bucket: &BucketFound) -> Self {
+        let names = [
+            cairn_s3::lifecycle::DOCUMENT,
+            BucketConfiguration::Versioning.parameter(),
+            BucketConfiguration::Replication.parameter(),
+            SOURCE_DOCUMENT,
+        ];
+        let find = |name| bucket.documents.iter().find(|(known, _)| known == name).map(|(_, found)| found.clone());
+        let row = &bucket.row;
+        Self {
+            owner: row.owner.clone(),
+            state: row.state,
+            versioning: row.settings.versioning,
+            documents: names.map(find),
+        }
+    }
+}
+
+impl From<&BucketView> for RuledView {
+    fn from(view: &BucketView) -> Self {
+        Self { view: view.clone(), facts: None }
+    }
+}
+
 impl Objects {
+    /// Asks for the permit for one batch of actions. Its time decides which of them are due.
+    #[boxed]
+    pub async fn permit_actions(&self) -> Result<DeletionPermit, ObjectError> {
+        self.metadata().permit_deletion(self.0.catalog_deadline()).await.map_err(|refusal| match refusal {
+            NoPermit::Doubt(_) => ObjectError::Metadata(MetadataError::Refused(Refusal::RestoreUnfinished)),
+            NoPermit::Unknown(error) => error.into(),
+        })
+    }
+
     /// Expires versions. `owner` owns the new delete markers.
     #[boxed]
     pub async fn expire(
         &self,
-        bucket: &BucketView,
+        permit: &DeletionPermit,
+        bucket: &RuledView,
         owner: &CanonicalId,
         decisions: Vec<Decision>,
     ) -> Result<Vec<ActionOutcome>, ObjectError> {
-        let due =
-            |decision: Decision| DueVersion { versioning: bucket.versioning_of(&[&decision.scope.key]), decision };
-        let command = |decisions: Vec<Decision>| ExpireVersions {
-            versions: decisions.into_iter().map(due).collect(),
-            owner: owner.clone(),
-            ..ExpireVersions::default()
+        let command = |scope: BucketScope, decisions: Vec<Decision>| {
+            let due = |decision: Decision| DueVersion {
+                versioning: bucket.view.versioning_of(&[&decision.scope.key]),
+                decision: decision.under(scope.config_version),
+            };
+            let versions = decisions.into_iter().map(due).collect();
+            ExpireVersions { versions, owner: owner.clone(), ..ExpireVersions::default() }
         };
-        self.act(bucket, &decisions, command).await
+        self.act(permit, bucket, &decisions, command).await
     }
 
     /// Aborts incomplete uploads.
     #[boxed]
     pub async fn expire_uploads(
         &self,
-        bucket: &BucketView,
+        permit: &DeletionPermit,
+        bucket: &RuledView,
         uploads: Vec<DueUpload>,
     ) -> Result<Vec<ActionOutcome>, ObjectError> {
-        let command = |uploads| ExpireUploads { scope: bucket.scope(), uploads, ..ExpireUploads::default() };
-        self.act(bucket, &uploads, command).await
+        self.act(permit, bucket, &uploads, |scope, uploads| ExpireUploads { scope, uploads, ..Default::default() })
+            .await
     }
 
     /// Changes the storage class of versions. Moves no bytes.
     #[boxed]
     pub async fn change_classes(
         &self,
-        bucket: &BucketView,
+        permit: &DeletionPermit,
+        bucket: &RuledView,
         changes: Vec<ClassChange>,
     ) -> Result<Vec<ActionOutcome>, ObjectError> {
-        self.act(bucket, &changes, |changes| ChangeClasses { changes, ..ChangeClasses::default() }).await
+        let command = |scope: BucketScope, changes: Vec<ClassChange>| {
+            let confirmed =
+                |change: ClassChange| ClassChange { decision: change.decision.under(scope.config_version), ..change };
+            ChangeClasses { changes: changes.into_iter().map(confirmed).collect(), ..ChangeClasses::default() }
+        };
+        self.act(permit, bucket, &changes, command).await
     }
 
-    /// Fails if the bucket has another configuration by now, or if a restore of the metadata is unfinished. Only the
-    /// root shard knows both: a gateway can crash after it has deleted the rules there, and before it has told the
-    /// bucket's shards.
+    /// Returns the configuration version under which to send the next command. Fails if the bucket has other
+    /// [`RuleFacts`] by now, or if the permit is withheld by now. Only the root shard knows both: a gateway can crash
+    /// after it has deleted the rules there, and before it has told the bucket's shards.
     #[boxed]
-    pub async fn confirm_rules(&self, bucket: &BucketView) -> Result<(), ObjectError> {
-        let (client, deadline) = (self.metadata(), self.0.catalog_deadline());
-        if client.has_unfinished_restore(deadline).await? {
-            return Err(MetadataError::Refused(Refusal::RestoreUnfinished).into());
-        }
-        let query = FindBucket { bucket: bucket.id, ..FindBucket::default() };
-        match client.query(Route::ROOT, query, deadline).await.map(|found| found.row.config_version) {
-            Ok(present) if present == bucket.config_version || Bug::DeletedRuleObeyed.is_planted() => Ok(()),
-            Ok(present) => Err(ObjectError::Bucket(BucketRefusal::Stale(present))),
+    pub async fn confirm_rules(&self, bucket: &RuledView) -> Result<ConfigVersion, ObjectError> {
+        self.permit_actions().await?;
+        let query = FindBucket { bucket: bucket.view.id, ..FindBucket::default() };
+        let found = match self.metadata().query(Route::ROOT, query, self.0.catalog_deadline()).await {
             Err(MetadataError::Refused(Refusal::NoSuchBucket)) => Err(ObjectError::Bucket(BucketRefusal::Unknown)),
-            Err(error) => Err(error.into()),
+            found => found.map_err(ObjectError::from),
+        }?;
+        let present = found.row.config_version;
+        if present == bucket.view.config_version || Bug::DeletedRuleObeyed.is_planted() {
+            Ok(bucket.view.config_version)
+        } else if bucket.facts == Some(RuleFacts::of(&found)) {
+            Ok(present)
+        } else {
+            Err(ObjectError::Bucket(BucketRefusal::Stale(present)))
         }
     }
 
     async fn act<A: Action, C: TypedCommand<Reply = Acted>>(
         &self,
-        bucket: &BucketView,
+        permit: &DeletionPermit,
+        bucket: &RuledView,
         actions: &[A],
-        command: impl Fn(Vec<A>) -> C,
+        command: impl Fn(BucketScope, Vec<A>) -> C,
     ) -> Result<Vec<ActionOutcome>, ObjectError> {
-        let mut sorted: Vec<usize> = (0..actions.len()).collect();
+        let mut sorted: Vec<usize> = (0..actions.len()).filter(|at| actions[*at].due() <= permit.now()).collect();
         sorted.sort_by(|one, other| {
             let (one, other) = (&actions[*one], &actions[*other]);
             one.key().cmp(other.key()).then_with(|| one.compare_within_key(other))
         });
-        let (mut left, mut outcomes) = (&sorted[..], vec![ActionOutcome::Changed; actions.len()]);
+        let mut left = &sorted[..];
+        let mut outcomes = vec![ActionOutcome::NotDue; actions.len()];
+        let mut tries = 1;
         while let Some(next) = left.chunks(ACTIONS_PER_COMMAND_MAX).next() {
-            self.confirm_rules(bucket).await?;
-            let route = Route::Key(bucket.id, actions[next[0]].key().as_bytes());
-            let command = command(next.iter().map(|position| actions[*position].clone()).collect());
+            let scope = BucketScope { config_version: self.confirm_rules(bucket).await?, ..bucket.view.scope() };
+            let route = Route::Key(scope.bucket, actions[next[0]].key().as_bytes());
+            let command = command(scope, next.iter().map(|position| actions[*position].clone()).collect());
             // A restore ends all sessions. So the command must not be repeated under the next session, as others are.
             let acted = match self.session().submit(route, command, self.0.catalog_deadline()).await {
                 Err(lost @ MetadataError::SessionLost { .. }) => return Err(ObjectError::Metadata(lost)),
+                Err(MetadataError::Refused(Refusal::StaleConfiguration(_))) if tries < ACTION_TRIES_MAX => {
+                    tries += 1;
+                    continue;
+                }
                 acted => acted?.outcomes,
             };
             if !(1..=next.len()).contains(&acted.len()) {
@@ -116,12 +191,17 @@ impl Objects {
 /// Gives actions the order that their command demands.
 trait Action: Clone {
     fn key(&self) -> &ObjectKey;
+    fn due(&self) -> UnixMillis;
     fn compare_within_key(&self, other: &Self) -> Ordering;
 }
 
 impl Action for Decision {
     fn key(&self) -> &ObjectKey {
         &self.scope.key
+    }
+
+    fn due(&self) -> UnixMillis {
+        self.due
     }
 
     fn compare_within_key(&self, other: &Self) -> Ordering {
@@ -134,6 +214,10 @@ impl Action for ClassChange {
         self.decision.key()
     }
 
+    fn due(&self) -> UnixMillis {
+        self.decision.due
+    }
+
     fn compare_within_key(&self, other: &Self) -> Ordering {
         self.decision.compare_within_key(&other.decision)
     }
@@ -142,6 +226,10 @@ impl Action for ClassChange {
 impl Action for DueUpload {
     fn key(&self) -> &ObjectKey {
         &self.key
+    }
+
+    fn due(&self) -> UnixMillis {
+        self.due
     }
 
     fn compare_within_key(&self, other: &Self) -> Ordering {

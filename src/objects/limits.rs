@@ -9,6 +9,9 @@ use cairn_types::{GIB, KIB, MIB};
 /// Largest body of one PUT or part, as in AWS S3.
 pub const BODY_BYTES_MAX: u64 = 5 * GIB;
 
+/// Tries for one action of a lifecycle rule. A try fails only if a client changes a fact within its few milliseconds.
+pub const ACTION_TRIES_MAX: usize = 5;
+
 /// Default size up to which a body is stored inline, in the metadata. Its bytes are then part of the publish command.
 /// This saves writing and syncing a fragment on each disk of a group.
 pub const INLINE_BYTES_DEFAULT: u64 = 16 * KIB;

@@ -121,7 +121,13 @@ impl Objects {
         let map = self.cluster_map().await?;
         let pool = map.pool_of(version.meta.class);
         let disks = map.disks.iter().filter(|disk| map.takes_writes(disk.id) && map.label_of(disk.id) == pool.label);
-        let spare: Vec<_> = disks.map(|disk| self.0.services.spare_bytes(disk.id).unwrap_or(u64::MAX)).collect();
+        let disks: Vec<_> = disks.map(|disk| disk.id).collect();
+        let services = &self.0.services;
+        if disks.iter().all(|disk| services.spare_bytes(*disk).is_none()) {
+            // The process has just started. Otherwise a disk without a status is down, and takes no fragments anyway.
+            services.recheck_down_disks().await;
+        }
+        let spare: Vec<_> = disks.iter().map(|disk| services.spare_bytes(*disk).unwrap_or(u64::MAX)).collect();
         if has_room(&spare, pool.target.geometry, missing) { Ok(()) } else { Err(ObjectError::NoRoomForCopy) }
     }
 

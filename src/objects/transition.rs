@@ -18,7 +18,9 @@ use cairn_types::s3::StorageClass;
 use cairn_types::{ErrorKind, HasKind, Label, ObjectKey, VersionOrder};
 
 use crate::bucket_view::BucketView;
-use crate::error::ObjectError;
+use crate::error::{BucketRefusal, ObjectError};
+use crate::lifecycle::RuledView;
+use crate::limits::ACTION_TRIES_MAX;
 use crate::objects::{Core, Objects};
 use crate::reencode::ReencodeError;
 
@@ -40,29 +42,82 @@ impl HasKind for TransitionError {
     }
 }
 
+/// Reads a version and its bucket's rules again.
+pub trait Decider: Send + Sync {
+    /// Returns a fresh decision on the same transition, or `None` if the transition is not due any more.
+    #[boxed]
+    async fn decide_again(&self, change: &ClassChange) -> Result<Option<(RuledView, Decision)>, ObjectError>;
+}
+
+/// A transition with its latest decision. Moving bytes can take hours, so a refusal first leads to a fresh decision.
+pub struct DueTransition {
+    pub bucket: RuledView,
+    pub change: ClassChange,
+    decider: Option<Box<dyn Decider>>,
+    decisions: usize,
+}
+
+impl DueTransition {
+    /// Without a `decider`, the first refusal is final.
+    pub fn new(bucket: RuledView, change: ClassChange, decider: Option<Box<dyn Decider>>) -> Self {
+        Self { bucket, change, decider, decisions: 1 }
+    }
+
+    /// Replaces an outdated decision. Returns whether to try again.
+    #[boxed]
+    pub async fn decide_again(&mut self) -> Result<bool, ObjectError> {
+        let Some(decider) = &self.decider else { return Ok(false) };
+        let Some((bucket, decision)) = decider.decide_again(&self.change).await? else { return Ok(false) };
+        self.bucket = bucket;
+        self.change.decision = decision;
+        self.decisions += 1;
+        Ok(!self.is_out_of_tries())
+    }
+
+    /// Returns whether the shard has refused every try, although the transition is still due.
+    pub fn is_out_of_tries(&self) -> bool {
+        self.decisions > ACTION_TRIES_MAX
+    }
+}
+
 impl Objects {
-    /// Moves the blobs of a version into the pool of `change.class`, and then changes the version's class. If the shard
-    /// refuses that change, the blobs return to the pool of the version's class. The body must not be on a tier.
+    /// Changes the class of one version. Moves no bytes.
+    #[boxed]
+    pub async fn change_class(&self, due: &mut DueTransition) -> Result<ActionOutcome, ObjectError> {
+        loop {
+            let permit = self.permit_actions().await?;
+            let outcomes = self.change_classes(&permit, &due.bucket, vec![due.change.clone()]).await;
+            let outcome = outcomes.map(|mut outcomes| outcomes.pop().unwrap_or(ActionOutcome::Changed));
+            let is_outdated =
+                matches!(outcome, Ok(ActionOutcome::Changed) | Err(ObjectError::Bucket(BucketRefusal::Stale(_))));
+            if !(is_outdated && due.decide_again().await?) {
+                return outcome;
+            }
+        }
+    }
+
+    /// Moves the blobs of a version into the pool of its new class, and then changes the version's class. If that
+    /// change stays refused, the blobs return to the pool of the version's class. The body must not be on a tier.
     ///
     /// # Cancel safety
     /// Dropping the call has the same effect as a crash.
     #[boxed]
-    pub async fn transition(&self, bucket: &BucketView, change: ClassChange) -> Result<ActionOutcome, TransitionError> {
-        let decision = change.decision.clone();
+    pub async fn transition(&self, due: &mut DueTransition) -> Result<ActionOutcome, TransitionError> {
+        let ClassChange { decision, class } = due.change.clone();
         let manifest = || Manifest::new(&self.0, decision.scope.clone(), decision.order);
-        let has_work = !self.is_in_pool(bucket, &decision.scope.key, decision.order, change.class).await?;
+        let has_work = !self.is_in_pool(&due.bucket.view, &decision.scope.key, decision.order, class).await?;
         if has_work {
-            self.confirm_rules(bucket).await?;
-            if !manifest().look_up(BodyRange::Nothing).await?.is_some_and(|found| is_as_decided(&found, &decision)) {
+            self.confirm_rules(&due.bucket).await?;
+            let found = manifest().look_up(BodyRange::Nothing).await?;
+            if !found.is_some_and(|found| is_as_decided(&found, &decision)) && !due.decide_again().await? {
                 return Ok(ActionOutcome::Changed);
             }
-            match self.move_blobs(manifest(), change.class).await {
+            match self.move_blobs(manifest(), class).await {
                 Err(TransitionError::Move(ReencodeError::NotUsed)) => return Ok(ActionOutcome::Changed),
                 moved => moved?,
             }
         }
-        let outcomes = self.change_classes(bucket, vec![change]).await;
-        let outcome = outcomes.map(|mut outcomes| outcomes.pop().unwrap_or(ActionOutcome::Changed));
+        let outcome = self.change_class(due).await;
         let is_refused = match &outcome {
             Ok(outcome) => !outcome.is_done(),
             Err(error) => matches!(error, ObjectError::Bucket(_)),

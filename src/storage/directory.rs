@@ -43,6 +43,7 @@ struct Route {
     /// How the disk takes writes, according to its last status.
     pace: WritePace,
     filled_percent: u8,
+    spare_bytes: Option<u64>,
     /// The disk counts as down until this time; afterwards calls try it again.
     down_until: Option<Instant>,
 }
@@ -91,6 +92,7 @@ impl StorageDirectory {
             route.down_until = if is_up { None } else { down_until };
             route.pace = status.map(DiskStatus::write_pace).unwrap_or_default();
             route.filled_percent = status.map_or(0, DiskStatus::filled_percent);
+            route.spare_bytes = status.filter(|_| is_up).map(DiskStatus::spare_bytes);
         }
     }
 
@@ -160,6 +162,10 @@ impl FragmentServices for StorageDirectory {
         self.routes.read().disks.get(&disk).map_or(0, |route| route.filled_percent)
     }
 
+    fn spare_bytes(&self, disk: DiskId) -> Option<u64> {
+        self.routes.read().disks.get(&disk)?.spare_bytes
+    }
+
     fn note(&self, disk: DiskId, worked: bool) {
         // Usually the call worked and the disk already counts as up. That case needs only the shared lock.
         let known_up = self.routes.read().disks.get(&disk).is_none_or(|route| route.down_until.is_none());
@@ -183,7 +189,7 @@ impl FragmentServices for StorageDirectory {
         let now = *rechecked.insert(clock.now());
         let down: BTreeMap<NodeId, Arc<dyn FragmentService>> = {
             let routes = self.routes.read();
-            let down = routes.disks.values().filter(|route| !route.is_up(now));
+            let down = routes.disks.values().filter(|route| !route.is_up(now) || route.spare_bytes.is_none());
             down.map(|route| (route.node, Arc::clone(&route.service))).collect()
         };
         let deadline = now + PING_WAIT_MAX;
@@ -214,6 +220,7 @@ impl FragmentServices for StorageDirectory {
                 is_active: map.takes_writes(disk.id),
                 pace: known.map(|route| route.pace).unwrap_or_default(),
                 filled_percent: known.map_or(0, |route| route.filled_percent),
+                spare_bytes: known.and_then(|route| route.spare_bytes),
                 down_until: known.and_then(|route| route.down_until),
             };
             disks.insert(disk.id, route);

@@ -155,3 +155,6 @@ const _: () = assert!(SPACE_WAIT_MAX.as_millis() < PING_WAIT_MAX.as_millis());
 // After a failed ping, a node counts as down for `DOWN_RETRY`. The next ping must end within that time. Otherwise a
 // dead node would briefly count as up between two pings.
 const _: () = assert!(PING_INTERVAL.as_millis() + PING_WAIT_MAX.as_millis() < DOWN_RETRY.as_millis());
+
+/// The share of each device that downloads from tiers leave free besides its reserve, for clients and healing.
+pub(crate) const KEPT_FREE_PERCENT: u64 = 10;

@@ -16,12 +16,15 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_fragments::ListedFragment;
+use cairn_fragments::limits::{SEGMENT_BYTES_DEFAULT, SEGMENTS_PER_DEVICE_MIN};
 use cairn_placement::ClusterMap;
 use cairn_runtime::Instant;
+use cairn_runtime::kv;
 use cairn_types::record::{record, record_enum};
 use cairn_types::{BlobId, Digest128, DiskId, Epoch, FragmentId, FragmentIndex, Geometry, GroupId, Label};
 
 use crate::error::StorageError;
+use crate::limits::KEPT_FREE_PERCENT;
 
 record_enum! {
     /// The purpose of a read or write. On a busy disk, clients come first.
@@ -206,6 +209,14 @@ impl DiskStatus {
         }
     }
 
+    /// Returns how many bytes downloads from tiers may still add to the device.
+    pub(crate) fn spare_bytes(&self) -> u64 {
+        // A disk refuses writes once it lacks its reserve for the index and two segments, and room for a next segment.
+        let segment = (self.capacity_bytes / SEGMENTS_PER_DEVICE_MIN).min(SEGMENT_BYTES_DEFAULT);
+        let reserve = kv::reserve_bytes(self.capacity_bytes) + 3 * segment;
+        self.free_bytes.saturating_sub(reserve + self.capacity_bytes / 100 * KEPT_FREE_PERCENT)
+    }
+
     /// Returns how full the device is, in percent.
     pub(crate) fn filled_percent(&self) -> u8 {
         let free = (u128::from(self.free_bytes) * 100).checked_div(u128::from(self.capacity_bytes));
@@ -305,10 +316,15 @@ pub trait FragmentServices: Send + Sync + 'static {
     /// Returns how full the disk was at its last status, in percent; 0 while this is unknown.
     fn filled_percent(&self, disk: DiskId) -> u8;
 
+    /// Returns how many bytes downloads from tiers may add to the disk, as of its last status. `None` means unknown.
+    fn spare_bytes(&self, _disk: DiskId) -> Option<u64> {
+        None
+    }
+
     /// Notes whether a call to the disk worked, so that later choices use or avoid the disk.
     fn note(&self, disk: DiskId, worked: bool);
 
-    /// For each disk that counts as down, asks its node whether the disk is back. The default does nothing, which
+    /// Asks for the status of each disk that counts as down, or has not reported yet. The default does nothing, which
     /// suits an implementation that always knows the present state.
     async fn recheck_down_disks(&self) {}
 

@@ -95,6 +95,11 @@ def test_mc_imports_rules_with_zero_values(ilm, s3, bucket):
     assert rules_of(s3, bucket) == [current, noncurrent]
 
 
+def test_mc_imports_a_rule_for_the_whole_bucket_without_a_filter(ilm, s3, bucket):
+    ilm(f"import c/{bucket}", json.dumps({"Rules": [rule("all", Expiration={"Days": 3})]}))
+    assert rules_of(s3, bucket)[0]["Filter"] in ({}, {"Prefix": ""})
+
+
 def test_cairns_mc_keeps_other_rules_and_adds_an_equal_rule_once(own_ilm, s3, bucket):
     kept = [rule("a\nb", Filter={"Tag": TAG}, **ALL_ACTIONS), rule("date", Prefix="a", Expiration={"Date": FUTURE})]
     set_rules(s3, bucket, *kept, **{MINIMUM: "varies_by_storage_class"})

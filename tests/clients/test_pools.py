@@ -262,6 +262,17 @@ def test_a_rule_moves_the_bytes_and_keeps_everything_else(own_server):
 
 
 @pytest.mark.faults
+def test_a_colder_class_without_a_mapping_leaves_the_bytes_in_their_pool(own_server):
+    server = make_cold_pool(start(own_server))
+    body = put(server, "key", **IA)
+    rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Date": "2020-01-01", "StorageClass": "GLACIER"}]}
+    server.s3().put_bucket_lifecycle_configuration(Bucket=BUCKET, LifecycleConfiguration={"Rules": [rule]})
+    server.admin.command("job", "run", "walk", "--wait")
+    assert server.s3().head_object(**at("key"))["StorageClass"] == "GLACIER"
+    assert holders(server, body) <= COLD
+
+
+@pytest.mark.faults
 def test_a_backup_from_before_the_pool_finds_the_moved_objects(own_server, tmp_path):
     server = start(own_server)
     body = put(server, "key", 3 * MIB)

@@ -81,6 +81,7 @@ pub(super) fn replace_metadata<S: CatalogRead>(
     let body = move_body(draft, scope.bucket, &scope.key, &source, &scope.key, order)?;
     let mut version =
         VersionRow { order, meta: command.meta.clone(), body, config_version: scope.config_version, ..source };
+    version.restored_in_place = None;
     edit.publish(draft, &mut share, &mut version, FeedEvent::Changed, OldBody::Moved)?;
     edit.store(draft, &mut share)?;
     share.store(draft)?;

@@ -6,7 +6,7 @@
 
 use cairn_types::record::record;
 use cairn_types::s3::StorageClass;
-use cairn_types::{CanonicalId, ObjectKey, UnixMillis, UploadId, VersionOrder};
+use cairn_types::{CanonicalId, ConfigVersion, ObjectKey, UnixMillis, UploadId, VersionOrder};
 
 use super::bucket::BucketScope;
 use super::object::KeyScope;
@@ -18,7 +18,7 @@ record! {
     /// same after one version was removed and another has arrived.
     #[derive(Copy, Eq)]
     pub struct HeadPosition without unknown {
-        /// The key's latest version.
+        /// The key's latest version. From format 3 on, it counts only in a decision on that version itself.
         1 => pub latest: VersionOrder,
         /// The next newer version or delete marker; absent for the latest version.
         2 => pub successor: Option<VersionOrder>,
@@ -52,6 +52,13 @@ impl Decision {
     pub fn on(scope: KeyScope, version: &VersionRow, position: HeadPosition, due: UnixMillis) -> Self {
         let stamps = version.stamps.as_deref().cloned().unwrap_or_default();
         Self { scope, order: version.order, stamps, class: version.meta.class, position, due, ..Self::default() }
+    }
+
+    /// Returns the same decision for a later configuration that has the same rules.
+    #[must_use]
+    pub fn under(mut self, config_version: ConfigVersion) -> Self {
+        self.scope.config_version = config_version;
+        self
     }
 
     /// Returns whether the version, which has these deliveries, still waits for a destination.

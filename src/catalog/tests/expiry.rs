@@ -2,7 +2,7 @@
 #![allow(clippy::wildcard_imports, reason = "commands, queries and rows are used throughout these tests")]
 
 use cairn_catalog::command::*;
-use cairn_catalog::format::LIFECYCLE_FORMAT;
+use cairn_catalog::format::{BUSY_KEYS_FORMAT, LIFECYCLE_FORMAT};
 use cairn_catalog::keys::KeyPosition;
 use cairn_catalog::limits::{ACTIONS_PER_COMMAND_MAX, EXPIRY_STEP_BLOBS, LANES};
 use cairn_catalog::reply::ActionOutcome::{
@@ -96,6 +96,18 @@ fn a_head_that_looks_the_same_does_not_hide_that_a_newer_version_was_removed() {
         site.receive(&other.export(&oldest));
         assert_eq!((site.versions().len(), site.latest("k")), (4, names[3].order));
         assert_eq!(act(&mut site, command(Enabled, &[decision])), [Changed]);
+    }
+}
+
+#[test]
+fn from_format_3_on_a_newer_version_outdates_only_the_decision_on_the_current_one() {
+    for (format, outcome) in [(LIFECYCLE_FORMAT, Changed), (BUSY_KEYS_FORMAT, Removed)] {
+        let mut site = Site::plain(1);
+        assert_eq!(site.send(CommandBody::RaiseFormat(format)), Reply::Done);
+        let names = [2_000, 3_000, 4_000].map(|time| put_at(&mut site, time));
+        let decisions = names.each_ref().map(|name| decide(&site, name));
+        put_at(&mut site, 5_000);
+        assert_eq!(act(&mut site, command(Enabled, &decisions)), [outcome, outcome, Changed]);
     }
 }
 

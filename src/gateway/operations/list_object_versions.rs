@@ -45,11 +45,12 @@ impl Serve for ListObjectVersions {
         // Another store's id tells no position once its version is deleted. So the marker spells the order instead.
         let foreign_orders: Vec<_> =
             page.entries.iter().map(|version| version.foreign_id.is_some().then_some(version.order)).collect();
+        let now = bucket.now();
         let mut entries = listing::merged(
             page.entries,
             page.prefixes,
             |version| version.key.as_bytes(),
-            |version| VersionListEntry::Version(entry(version, &self.scope, &owners)),
+            |version| VersionListEntry::Version(entry(version, &self.scope, &owners, now)),
             VersionListEntry::CommonPrefix,
         );
         if self.with_metadata {
@@ -73,7 +74,7 @@ fn position(list: &ListObjectVersions) -> ListPosition {
     }
 }
 
-fn entry(listed: ListedVersion, scope: &ListScope, owners: &Owners) -> VersionEntry {
+fn entry(listed: ListedVersion, scope: &ListScope, owners: &Owners, now: UnixMillis) -> VersionEntry {
     let version_id = listed.id();
     let is_latest = listed.latest;
     let last_modified = UnixMillis(listed.order.time);
@@ -92,7 +93,7 @@ fn entry(listed: ListedVersion, scope: &ListScope, owners: &Owners) -> VersionEn
         owner,
         checksum,
         storage_class: listed.class,
-        restore: listed.restore.as_deref().filter(|_| scope.with_restore_status).map(restore_status),
+        restore: restore_status(listed.restore.as_deref().filter(|_| scope.with_restore_status), now),
         metadata: None,
     };
     VersionEntry::Object { version_id, is_latest, object }

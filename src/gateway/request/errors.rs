@@ -76,6 +76,7 @@ impl From<ObjectError> for CallFailure {
             ObjectError::Tiered(error) => return error.into(),
             ObjectError::NotCopiedBack(error) => return error.into(),
             ObjectError::PartChanged(_)
+            | ObjectError::NoRoomForCopy
             | ObjectError::Sealed(_)
             | ObjectError::StagedLost
             | ObjectError::Unconfirmed

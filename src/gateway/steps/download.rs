@@ -103,7 +103,7 @@ fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found
         encryption: shown_encryption(content.meta.encryption.as_ref(), read.customer_key.as_ref()),
         replication: shown_replication(bucket.configuration().routes(), key, version, named.deliveries()),
         storage_class: content.meta.class,
-        restore: content.restore().map(restore_status),
+        restore: restore_status(content.restore(), bucket.now()),
         is_readable: found.check_readable().is_ok(),
         website_redirect: redirect.and_then(|text| WebsiteRedirect::parse(text).ok()),
         tag_count: if !meta.tags.is_empty() && may_read_tags() { meta.tags.len() } else { 0 },

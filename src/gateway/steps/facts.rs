@@ -7,6 +7,7 @@ use cairn_s3::checksum::{ObjectChecksum, UploadChecksum};
 use cairn_s3::header::UserMetadata;
 use cairn_s3::response::{ObjectFacts, ObjectType, ShownSettings};
 use cairn_s3::restore::RestoreStatus;
+use cairn_types::UnixMillis;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag};
 
 use crate::access::Admitted;
@@ -60,8 +61,9 @@ pub(crate) fn object_checksum(facts: &BodyFacts, parts_count: Option<u32>) -> Op
     })
 }
 
-pub(crate) fn restore_status(state: &RestoreState) -> RestoreStatus {
-    if state.ongoing { RestoreStatus::InProgress } else { RestoreStatus::Restored { until: state.expires } }
+pub(crate) fn restore_status(state: Option<&RestoreState>, now: UnixMillis) -> Option<RestoreStatus> {
+    let state = state.filter(|state| !state.is_void(now))?;
+    Some(if state.ongoing { RestoreStatus::InProgress } else { RestoreStatus::Restored { until: state.expires } })
 }
 
 pub(crate) fn listed_checksum(form: Option<&ChecksumForm>) -> Option<(ChecksumAlgorithm, ChecksumType)> {

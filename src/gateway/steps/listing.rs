@@ -75,12 +75,13 @@ pub(crate) fn object_entries(
     page: ListPage<ListedObject>,
     scope: &ListScope,
     owners: Option<&Owners>,
+    now: UnixMillis,
 ) -> Vec<ListEntry> {
-    let entry = |listed| ListEntry::Object(object_entry(listed, scope, owners));
+    let entry = |listed| ListEntry::Object(object_entry(listed, scope, owners, now));
     merged(page.entries, page.prefixes, |listed| listed.key.as_bytes(), entry, ListEntry::CommonPrefix)
 }
 
-fn object_entry(listed: ListedObject, scope: &ListScope, owners: Option<&Owners>) -> ObjectEntry {
+fn object_entry(listed: ListedObject, scope: &ListScope, owners: Option<&Owners>, now: UnixMillis) -> ObjectEntry {
     let summary = listed.summary;
     ObjectEntry {
         key: listed.key.as_str().to_owned(),
@@ -91,7 +92,7 @@ fn object_entry(listed: ListedObject, scope: &ListScope, owners: Option<&Owners>
         owner: owners.map(|owners| owners.show(&summary.owner)),
         checksum: listed_checksum(summary.checksums.first()),
         storage_class: summary.class,
-        restore: summary.restore.as_deref().filter(|_| scope.with_restore_status).map(restore_status),
+        restore: restore_status(summary.restore.as_deref().filter(|_| scope.with_restore_status), now),
         metadata: None,
     }
 }

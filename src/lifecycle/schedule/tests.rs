@@ -86,6 +86,20 @@ fn a_failed_move_is_passed_over_and_stays_visible_until_a_later_round_succeeds()
 }
 
 #[test]
+fn a_refused_move_counts_as_due_without_a_problem_and_gets_another_round() {
+    let mut schedule = Schedule::default();
+    look(&mut schedule, 1, None, NOW);
+    finish_walks(&mut schedule, NOW, &[StorageClass::Glacier]);
+    let order = schedule.next_moves().unwrap();
+    let refused = MoveReport { next: VersionCursor::end(), has_leftovers: true, ..MoveReport::default() };
+    schedule.moved(&order, refused, RETRY);
+    assert_eq!((schedule.standing(BucketId(1)).unwrap().1, schedule.oldest_action()), (None, Some(DUE_SINCE)));
+    look(&mut schedule, 1, None, RETRY);
+    assert_eq!(finish_moves(&mut schedule), VersionCursor::start());
+    assert_eq!(schedule.oldest_action(), None);
+}
+
+#[test]
 fn a_turn_of_the_walk_stores_the_cursor_of_its_own_moves_unless_one_has_failed() {
     for (began, problem, stored) in [(NOW, None, "b"), (NOW, Some("full".into()), ""), (NEXT_WALK, None, "")] {
         let mut schedule = Schedule::default();

@@ -9,7 +9,7 @@ use cairn_types::s3::StorageClass::{Standard, StandardIa};
 use cairn_types::{DiskId, Geometry, UnixMillis};
 
 use super::support::{BLOB, Cluster, body, on_cluster, pieces};
-use crate::StageTarget;
+use crate::{DueTransition, StageTarget, TransitionError};
 
 const HOT: [u64; 6] = [1, 2, 3, 4, 5, 6];
 const COLD: [u64; 4] = [7, 8, 9, 10];
@@ -42,6 +42,10 @@ async fn to_cold(cluster: &Cluster, name: &str) -> ClassChange {
     ClassChange { decision: Decision::on(scope, found.version(), position, UnixMillis(0)), class: StandardIa }
 }
 
+async fn transition(cluster: &Cluster, change: ClassChange) -> Result<ActionOutcome, TransitionError> {
+    cluster.objects.transition(&mut DueTransition::new((&cluster.bucket).into(), change, None)).await
+}
+
 async fn blobs(cluster: &Cluster) -> Vec<BlobPlace> {
     cluster.open("key").await.blobs().to_vec()
 }
@@ -64,13 +68,13 @@ fn a_transition_goes_on_after_a_crash_and_changes_only_blobs_and_class() {
         let label = cluster.fragments().await.remove(0).1.label;
         let first = cluster.objects.reencode_as(&label, &blobs(&cluster).await[0], StandardIa, None).await.unwrap();
 
-        assert_eq!(cluster.objects.transition(&cluster.bucket, change.clone()).await, Ok(ActionOutcome::Moved));
+        assert_eq!(transition(&cluster, change.clone()).await, Ok(ActionOutcome::Moved));
         assert_on(&cluster, &COLD).await;
         let (after, moved) = (cluster.open("key").await.version().clone(), blobs(&cluster).await);
         assert_eq!((after.meta.class, after.order, after.facts), (StandardIa, before.order, before.facts));
         assert_eq!(moved[0], first, "no blob moves twice");
 
-        assert_eq!(cluster.objects.transition(&cluster.bucket, change).await, Ok(ActionOutcome::Changed));
+        assert_eq!(transition(&cluster, change).await, Ok(ActionOutcome::Changed));
         assert_eq!(blobs(&cluster).await, moved);
         cluster.objects.reencode(&label, &first).await.unwrap();
         assert_on(&cluster, &COLD).await;
@@ -82,7 +86,7 @@ fn blobs_return_if_the_shard_refuses_the_new_class() {
     on_two_pools(|cluster| async move {
         let mut change = to_cold(&cluster, "key").await;
         change.decision.due = UnixMillis(u64::MAX);
-        assert_eq!(cluster.objects.transition(&cluster.bucket, change).await, Ok(ActionOutcome::NotDue));
+        assert_eq!(transition(&cluster, change).await, Ok(ActionOutcome::NotDue));
         assert_on(&cluster, &HOT).await;
     });
 }
@@ -92,7 +96,7 @@ fn a_newer_object_is_not_moved_in_place_of_an_overwritten_one() {
     on_two_pools(|cluster| async move {
         let change = to_cold(&cluster, "key").await;
         cluster.put("key", &stored()).await;
-        assert_eq!(cluster.objects.transition(&cluster.bucket, change).await, Ok(ActionOutcome::Changed));
+        assert_eq!(transition(&cluster, change).await, Ok(ActionOutcome::Changed));
         assert!(cluster.fragments().await.iter().all(|(disk, _)| HOT.contains(&disk.0)));
     });
 }
@@ -103,12 +107,12 @@ fn a_pool_that_is_down_refuses_writes_and_transitions_of_all_but_inline_bodies()
         cluster.set_down(|place| place >= HOT.len());
         let target = StageTarget { class: StandardIa, ..cluster.target("new", None) };
         assert!(cluster.objects.stage(target, pieces(&stored())).await.is_err());
-        assert!(cluster.objects.transition(&cluster.bucket, to_cold(&cluster, "key").await).await.is_err());
+        assert!(transition(&cluster, to_cold(&cluster, "key").await).await.is_err());
         assert_eq!(cluster.open("key").await.version().meta.class, Standard);
         assert_eq!(cluster.fragments().await.len(), 3 * HOT.len(), "nothing has spilled");
 
         cluster.put("small", b"inline").await;
         let change = to_cold(&cluster, "small").await;
-        assert_eq!(cluster.objects.transition(&cluster.bucket, change).await, Ok(ActionOutcome::Moved));
+        assert_eq!(transition(&cluster, change).await, Ok(ActionOutcome::Moved));
     });
 }

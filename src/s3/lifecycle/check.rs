@@ -5,13 +5,26 @@ use std::mem::discriminant;
 
 use cairn_types::KEY_BYTES_MAX;
 
-use super::{Conditions, Expiration, LifecycleConfiguration, LifecycleRule, Transition, When, coldness};
+use super::{Conditions, Expiration, LifecycleConfiguration, LifecycleRule, Scope, Transition, When, coldness};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::RULE_ID_CHARS_MAX;
 use crate::tagging::{TagHolder, TagSet};
 use crate::xml::{malformed, missing};
 
 impl LifecycleConfiguration {
+    /// Refuses a rule that removes objects and has neither `Filter` nor `Prefix`: a forgotten line would empty the
+    /// bucket. Stored rules of that form select everything, so a client may send such a rule of `replaced` back.
+    pub(crate) fn require_scopes(&self, replaced: Option<&Self>) -> Result<(), S3Error> {
+        let is_refused = |rule: &&LifecycleRule| {
+            rule.scope == Scope::Prefix(None)
+                && (rule.expiration.is_some() || rule.noncurrent_expiration.is_some())
+                && replaced.is_none_or(|old| !old.rules.contains(rule))
+        };
+        let Some(rule) = self.rules.iter().find(is_refused) else { return Ok(()) };
+        let demand = "with an expiration must have a Filter or a Prefix; an empty Filter selects the whole bucket";
+        Err(malformed("Rule", &format!("{demand} (rule {:?})", rule.id)))
+    }
+
     pub(crate) fn check(&self) -> Result<(), S3Error> {
         if self.rules.is_empty() {
             return Err(missing("Rule"));
@@ -113,4 +126,23 @@ fn check_order(mut transitions: Vec<Transition>, expiration: Option<When>) -> Re
 
 fn refuse(message: &'static str) -> Result<(), S3Error> {
     Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::LifecycleConfiguration;
+
+    fn unscoped(days: u32) -> LifecycleConfiguration {
+        let rule = format!("<Rule><Status>Enabled</Status><Expiration><Days>{days}</Days></Expiration></Rule>");
+        let document = format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>");
+        LifecycleConfiguration::from_stored(document.as_bytes()).expect("a stored rule needs no filter")
+    }
+
+    #[test]
+    fn an_expiration_without_a_filter_may_only_be_sent_back_unchanged() {
+        let stored = unscoped(7);
+        assert!(stored.require_scopes(None).is_err());
+        assert!(stored.require_scopes(Some(&stored)).is_ok());
+        assert!(unscoped(1).require_scopes(Some(&stored)).is_err());
+    }
 }

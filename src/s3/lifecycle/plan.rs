@@ -135,7 +135,8 @@ impl Lifecycle {
 }
 
 impl Plan {
-    /// Returns the step to take at `now`. A removal beats a transition.
+    /// Returns the step to take at `now`. A removal beats a transition. If an expiration would only hide the version,
+    /// the caller takes [`Self::transition_due`] first.
     pub fn due(&self, now: UnixMillis) -> Option<Step> {
         self.removal.filter(|step| step.at <= now).or_else(|| self.transition_due(now))
     }

@@ -28,8 +28,8 @@ impl RestoreObject {
         RestoreRequest::parse(body, self.dialect)
     }
 
-    /// Returns whether a readable object of `class` counts as restored already. OSS's clients restore every object of
-    /// an archive class before they read it, and cannot know that its bytes have not moved.
+    /// Returns whether a readable object of `class` counts as restored, even if the shard's format cannot store that.
+    /// OSS's answers show every such object as restored.
     pub fn accepts_unmoved(&self, class: StorageClass) -> bool {
         self.dialect == Dialect::Oss && matches!(class, StorageClass::Glacier | StorageClass::DeepArchive)
     }

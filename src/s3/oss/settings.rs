@@ -39,6 +39,7 @@ impl PutBucketConfiguration {
         match self.dialect {
             Dialect::S3 => {
                 let rules = LifecycleConfiguration::parse(body)?;
+                rules.require_scopes(replaced)?;
                 Ok(LifecycleConfiguration { minimum_size: self.minimum_size, ..rules }.to_stored())
             }
             Dialect::Oss => lifecycle::to_stored(body, self.overlap, bucket_class, replaced),

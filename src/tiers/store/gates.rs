@@ -1,6 +1,7 @@
 //! Bounds the calls and the bandwidth of one process to one tier.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use cairn_remotes::Breaker;
@@ -8,7 +9,7 @@ use cairn_runtime::{Clock, Instant};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::limits::{BACKGROUND_CALLS_MAX, BANDWIDTH_BURST, BANDWIDTH_MIN, CLIENT_READS_MAX};
+use crate::limits::{BACKGROUND_CALLS_MAX, BANDWIDTH_BURST, BANDWIDTH_MIN, CLIENT_READS_MAX, TRANSFERS_PER_MOVE};
 
 /// Each kind of call has its own places. So moves never delay clients, and an upload that reads from a tier cannot wait
 /// for itself.
@@ -23,11 +24,12 @@ pub(super) struct Gates {
 }
 
 impl Gates {
-    pub(super) fn new(clock: &Clock) -> Self {
+    pub(super) fn new(clock: &Clock, moves_at_once: usize) -> Self {
+        let transfers = (moves_at_once * TRANSFERS_PER_MOVE).max(BACKGROUND_CALLS_MAX);
         Self {
             client_reads: Places::new(CLIENT_READS_MAX),
-            uploads: Places::new(BACKGROUND_CALLS_MAX),
-            downloads: Places::new(BACKGROUND_CALLS_MAX),
+            uploads: Places::new(transfers),
+            downloads: Places::new(transfers),
             other_calls: Places::new(BACKGROUND_CALLS_MAX),
             outbound: Pacer::new(clock),
             inbound: Pacer::new(clock),
@@ -40,18 +42,33 @@ impl Gates {
         let share = (bandwidth > 0).then(|| (bandwidth / sharers.max(1) as u64).max(BANDWIDTH_MIN));
         self.outbound.state.lock().bytes_per_second = share;
         self.inbound.state.lock().bytes_per_second = share;
+        // With more transfers, each would be idle for so long that the server closes its connection.
+        let transfers = share.map_or(u64::MAX, |share| share / (BANDWIDTH_MIN / BACKGROUND_CALLS_MAX as u64));
+        self.uploads.limit_to(transfers);
+        self.downloads.limit_to(transfers);
     }
 }
 
-pub(super) struct Places(Arc<Semaphore>);
+pub(super) struct Places {
+    semaphore: Arc<Semaphore>,
+    count: u64,
+    /// The number of places that one call takes.
+    weight: AtomicU32,
+}
 
 impl Places {
     fn new(count: usize) -> Self {
-        Self(Arc::new(Semaphore::new(count)))
+        Self { semaphore: Arc::new(Semaphore::new(count)), count: count as u64, weight: AtomicU32::new(1) }
+    }
+
+    /// Admits at most this many `calls` from now on.
+    fn limit_to(&self, calls: u64) {
+        self.weight.store(self.count.div_ceil(calls) as u32, Ordering::Relaxed);
     }
 
     pub(super) async fn take(&self) -> OwnedSemaphorePermit {
-        Arc::clone(&self.0).acquire_owned().await.expect("the semaphore is never closed")
+        let weight = self.weight.load(Ordering::Relaxed);
+        Arc::clone(&self.semaphore).acquire_many_owned(weight).await.expect("the semaphore is never closed")
     }
 }
 
@@ -92,13 +109,15 @@ mod tests {
     use std::time::Duration;
 
     use cairn_runtime::sim;
+    use futures::FutureExt;
+    use tokio::task::unconstrained;
 
     use super::Gates;
 
     #[test]
     fn two_replicators_get_half_of_the_bandwidth_each_and_idle_time_is_not_saved_up() {
         sim::run(1, |context| async move {
-            let gates = Gates::new(&context.clock);
+            let gates = Gates::new(&context.clock, 4);
             gates.share_bandwidth(2 << 20, 2);
             context.clock.sleep(Duration::from_secs(60)).await;
             let began = context.clock.now();
@@ -111,9 +130,22 @@ mod tests {
     }
 
     #[test]
+    fn many_moves_get_places_for_their_uploads_unless_the_bandwidth_would_starve_them() {
+        sim::run(1, |context| async move {
+            for (bandwidth, admitted) in [(0, 128), (64 << 10, 16), (256 << 10, 64)] {
+                let gates = Gates::new(&context.clock, 64);
+                gates.share_bandwidth(bandwidth, 1);
+                let places: Vec<_> =
+                    std::iter::from_fn(|| unconstrained(gates.uploads.take()).now_or_never()).take(200).collect();
+                assert_eq!(places.len(), admitted);
+            }
+        });
+    }
+
+    #[test]
     fn one_slow_object_does_not_count_as_a_hung_tier() {
         sim::run(1, |context| async move {
-            let (breaker, began) = (Gates::new(&context.clock).breaker, context.clock.now());
+            let (breaker, began) = (Gates::new(&context.clock, 4).breaker, context.clock.now());
             let admitted = || [breaker.admit(), breaker.admit()].iter().flatten().count();
             breaker.note_answer(began + Duration::from_secs(1));
             breaker.note_silence(began);

@@ -40,6 +40,7 @@ MALFORMED = {
     "1001 rules": rule(EXPIRE) * 1001,
     "no action": rule(xml("Filter")),
     "empty expiration": rule(xml("Expiration")),
+    "expiration without filter and prefix": rule(EXPIRE),
     "no status": xml("Rule", EXPIRE),
     "status in lower case": rule(EXPIRE, status="enabled"),
     "prefix with filter": rule(xml("Prefix", "a"), xml("Filter"), EXPIRE),

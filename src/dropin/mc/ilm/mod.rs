@@ -5,7 +5,7 @@ mod shown;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use cairn_s3::S3Error;
-use cairn_s3::lifecycle::{LifecycleConfiguration, LifecycleRule, MINIMUM_SIZE_HEADER, MinimumSize};
+use cairn_s3::lifecycle::{Conditions, Scope, LifecycleConfiguration, LifecycleRule, MINIMUM_SIZE_HEADER, MinimumSize};
 use cairn_s3::limits::LIFECYCLE_BODY_BYTES_MAX;
 use cairn_s3_client::{Call, Refusal};
 use cairn_text::text_file;
@@ -53,7 +53,7 @@ impl Ilm {
             RuleCommand::Import { target } => {
                 let remote = whole_bucket(aliases, &target)?;
                 let rules = LifecycleConfiguration::parse_json(text_file::read_standard_input()?.as_bytes());
-                store(&remote, &rules.map_err(|error| invalid(&error))?).await?;
+                store(&remote, &with_filters(rules.map_err(|error| invalid(&error))?)).await?;
                 report::success(format_args!("Imported the lifecycle rules of `{target}`."), json!({"target": target}))
             }
             RuleCommand::Export { target } => {
@@ -188,6 +188,14 @@ async fn existing(remote: &Remote) -> Result<LifecycleConfiguration> {
         bail!("the bucket `{}` has no lifecycle rules", remote.bucket());
     }
     Ok(all)
+}
+
+/// Gives an empty `Filter` to the rules without one. An export of the real `mc` leaves it out, and S3 demands it.
+fn with_filters(mut all: LifecycleConfiguration) -> LifecycleConfiguration {
+    for rule in all.rules.iter_mut().filter(|rule| rule.scope == Scope::Prefix(None)) {
+        rule.scope = Scope::Filter { direct: Conditions::default(), and: None };
+    }
+    all
 }
 
 async fn store(remote: &Remote, all: &LifecycleConfiguration) -> Result<()> {

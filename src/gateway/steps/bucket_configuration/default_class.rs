@@ -29,7 +29,7 @@ pub(crate) async fn change(exchange: &Exchange, bucket: &Bucket, document: &[u8]
     Ok(Change { document: DocumentChange::SettingsOnly, settings: Some(settings) })
 }
 
-async fn is_on_archive(exchange: &Exchange, class: StorageClass) -> Result<bool, MetadataError> {
+pub(crate) async fn is_on_archive(exchange: &Exchange, class: StorageClass) -> Result<bool, MetadataError> {
     let map = exchange.gateway.objects().cluster_map().await?;
     let Some(name) = map.tier_of(class) else { return Ok(false) };
     let tiers = exchange.gateway.metadata().query(Route::ROOT, GetTiers, exchange.deadline).await?;

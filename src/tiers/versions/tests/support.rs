@@ -7,7 +7,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{Decision, DeleteConditions, HeadPosition, PutTier, RaiseFormat};
+use cairn_catalog::command::{ClassChange, Decision, DeleteConditions, HeadPosition, PutTier, RaiseFormat};
 use cairn_catalog::format::{LIFECYCLE_FORMAT, TIER_LOSSES_FORMAT};
 use cairn_catalog::query::{BodyRange, GetTiers, LookupTarget};
 use cairn_catalog::reply::Restoring;
@@ -16,8 +16,8 @@ use cairn_encryption::{EncryptionId, Layers, PartSalt, SealingKey, WrappingKey};
 use cairn_jobs::{Job, Pass};
 use cairn_metadata::Route;
 use cairn_objects::{
-    AppendRequest, BodySeal, BucketView, DeleteRequest, ObjectError, Objects, OpenVersion, ReadRequest, SealedETag,
-    Settings, StageTarget, StreamError,
+    AppendRequest, BodySeal, BucketView, DeleteRequest, DueTransition, ObjectError, Objects, OpenVersion, ReadRequest,
+    SealedETag, Settings, StageTarget, StreamError,
 };
 use cairn_repair::{Collector, CollectorSettings};
 use cairn_runtime::sim::SimWorld;
@@ -77,7 +77,13 @@ async fn new_mover(base: &TestCluster, services: &Arc<dyn FragmentServices>) -> 
     let (context, settings) = (base.context.clone(), Settings::small_for_tests(100, MIB, 64 * MIB));
     let objects = Objects::new(context.clone(), base.another_session().await, Arc::clone(services), settings);
     let (metadata, key) = (base.client.clone(), WrappingKey::new([5; 32].into()).into());
-    let store = TierStore::new(TierStoreParts { context: context.clone(), metadata, cluster: cluster_id(1), key });
+    let store = TierStore::new(TierStoreParts {
+        context: context.clone(),
+        metadata,
+        cluster: cluster_id(1),
+        key,
+        moves_at_once: 4,
+    });
     read_through(&objects, &store);
     Mover::new(context, objects, store)
 }
@@ -216,7 +222,8 @@ impl Cluster {
         let position = HeadPosition { latest: row.order, ..HeadPosition::default() };
         let decision = Decision::on(self.bucket.key_scope(&key(name)), &row, position, UnixMillis(0));
         let class = if tier == "cold" { StorageClass::StandardIa } else { StorageClass::Glacier };
-        mover.transition(&self.bucket, decision, &row, class, tier).await
+        let mut due = DueTransition::new((&self.bucket).into(), ClassChange { decision, class }, None);
+        mover.transition(&mut due, &row, tier).await
     }
 
     pub(super) async fn move_to(&self, name: &str, tier: &str) -> Result<(), MoveError> {
