@@ -296,7 +296,7 @@ def test_a_hung_tier_delays_only_its_own_moves_and_shows_in_the_metric(server, h
     moves = [rule(key, key, Transitions=[{"Date": PAST, "StorageClass": name}]) for key, name in classes.items()]
     set_rules(s3, "ruled", *moves, rule("c", "c", Expiration={"Date": PAST}))
     # They hang at the tier's owner record, before they have noted an intent.
-    wait_until(lambda: counter(server, OLDEST_DUE) >= 1 and walk_job(server)["running_since"], "the moves hang")
+    wait_until(lambda: walk_job(server)["running_since"] and counter(server, OLDEST_DUE) >= 1, "the moves hang")
 
     write(s3, "ruled", {"b": [LARGE], "c": [1]})
     wait_for(lambda: contents(s3, "ruled", "StorageClass"), {"a": ["STANDARD"], "b": ["STANDARD_IA"]})
