@@ -150,14 +150,14 @@ def test_kills_another_bucket_and_a_tier_that_is_added_again_raise_no_alarm(own_
     server.admin.command("tier", "set", "cold", "--bucket", "second")
     bodies |= move(server, "in the second bucket")
     server.admin.command("class", "unset", COLD)
-    server.admin.command("tier", "recall", "cold")
+    assert_holds(server, bodies)
+    server.s3().delete_objects(Bucket="photos", Delete={"Objects": [{"Key": key} for key in bodies]})
     wait_for_counts(server, "cold", versions=0, unused=0)
     server.admin.command("tier", "remove", "cold")
     assert names_in(remote, "second") == []
     tier_cli(server).call("tier", "add", "cold", "--url", tier.endpoint, "--bucket", "tier")
     server.admin.command("class", "set", COLD, "--tier", "cold")
-    wait_for_counts(server, "cold", versions=3)
-    assert_holds(server, bodies)
+    assert_holds(server, move(server, "in the first bucket again"))
     assert not is_contested(server)
 
 
