@@ -3,6 +3,7 @@
 import os
 
 import pytest
+
 from harness.processes import cairn_binary, run
 from harness.waiting import wait_until
 from harness.webhook import Webhook, backlogs, notify, queue

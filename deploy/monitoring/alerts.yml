@@ -269,6 +269,7 @@ groups:
           max by (job, kind) (
             cairn_problems{kind=~"cluster_key|weak_tolerance|uploads_refused|moves_blocked|disk_slow"}
             or cairn_problems{kind=~"replicas_differ|migration_held|migration_failing"}
+            or cairn_problems{kind=~"contested|clock_jumped"}
           ) > 0
         for: 10m
         labels: {severity: warning}

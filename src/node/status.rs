@@ -1,6 +1,7 @@
 //! Collects the status page: the data that `cairn admin status` prints. All nodes are asked at the same time, and a
 //! node that does not answer in time counts as down.
 
+mod doubts;
 mod lines;
 mod links;
 mod may_fail;
@@ -38,6 +39,7 @@ use super::lost_majority::cluster_advice;
 use super::members::RunningMembers;
 use super::process::Process;
 
+pub(super) use self::doubts::DoubtProblems;
 pub(super) use self::links::LinkProblems;
 pub(super) use self::needed_voter::ShardsInNeed;
 pub(super) use self::processes::ProcessProblems;

@@ -48,6 +48,12 @@ pub(crate) fn of_members(words: &Words<'_>) -> CommandBody {
             expires: UnixMillis(words.number("expires").unwrap_or(0)),
             ..RevokeCertificate::default()
         }),
+        "contest" => CommandBody::SetContest(SetContest {
+            kind: PartnerKind::Tier,
+            name: words.text("name").unwrap_or("").into(),
+            evidence: words.text("evidence").map(Into::into),
+            ..SetContest::default()
+        }),
         "cluster-keys" => {
             let earlier = words.text("earlier").into_iter().flat_map(|ids| ids.split(','));
             let earlier = earlier.map(|id| EarlierKey { id: id.to_owned().into(), ..EarlierKey::default() }).collect();

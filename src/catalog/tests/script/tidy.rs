@@ -225,7 +225,7 @@ fn describe_value(key: &[u8], value: &bytes::Bytes) -> String {
         Table::Replicators => row::<ReplicatorRoster>(value),
         Table::Tiers => row::<TierList>(value),
         Table::RegionDocument => row::<RegionDocumentRow>(value),
-        Table::Clock => row::<crate::rows::ClockRow>(value),
+        Table::Clock => row::<cairn_catalog::rows::ClockRow>(value),
         Table::Format => row::<FormatRow>(value),
         Table::ReservedId => row::<ReservedIdRow>(value),
         Table::Tombstone => row::<TombstoneRow>(value),

@@ -5,7 +5,7 @@ mod shown;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use cairn_s3::S3Error;
-use cairn_s3::lifecycle::{Conditions, Scope, LifecycleConfiguration, LifecycleRule, MINIMUM_SIZE_HEADER, MinimumSize};
+use cairn_s3::lifecycle::{Conditions, LifecycleConfiguration, LifecycleRule, MINIMUM_SIZE_HEADER, MinimumSize, Scope};
 use cairn_s3::limits::LIFECYCLE_BODY_BYTES_MAX;
 use cairn_s3_client::{Call, Refusal};
 use cairn_text::text_file;

@@ -30,7 +30,7 @@ const PURPOSES = {
   walk: "Applies lifecycle rules, writes inventories",
 };
 /** @type {Record<string, import("../../ui/notice.js").Tone>} */
-const TONES = { running: "info", paused: "warning", failed: "bad", "no-replicator": "bad" };
+const TONES = { running: "info", paused: "warning", held: "warning", failed: "bad", "no-replicator": "bad" };
 const OUTCOMES = { Pause: "is paused until you resume it", Resume: "goes on", Run: "is asked for a pass" };
 
 /**

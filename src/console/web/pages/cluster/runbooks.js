@@ -266,6 +266,24 @@ export const RUNBOOKS = {
     manual: "runbooks.md#CairnClockDrifts",
     steps: ["Run `timedatectl` on the machine, and repair its time service."],
   },
+  clock_jumped: {
+    title: "The clock has jumped ahead",
+    short: "Clock jumped",
+    manual: "doubts.md#When Cairn is in doubt",
+    steps: ["Check the date on the machine, and correct it.", "If the date is right, run `cairn admin clock accept`."],
+  },
+  contested: {
+    title: "A copy of this cluster has used one of its partners",
+    short: "Copy at work",
+    manual: "doubts.md#A copy of the cluster",
+    steps: ["Find the copy, and stop it.", "Then run the command that the message names in the real cluster."],
+  },
+  rehearsal: {
+    title: "This cluster is a rehearsal",
+    short: "Rehearsal",
+    manual: "doubts.md#When Cairn is in doubt",
+    steps: ["Send no real clients here. Delete the copy when you are done."],
+  },
   task_panicked: {
     title: "A task has ended because of a bug",
     short: "Task panicked",
