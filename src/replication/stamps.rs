@@ -28,6 +28,9 @@ use crate::site::LocalSite;
 const OWN_PREFIX: &str = "stamps/";
 const SEEN_PREFIX: &str = "seen-stamps/";
 
+/// Exceeds every epoch of replicators. An epoch is about a time in milliseconds, and this one lies after the year 10000.
+const EPOCHS_PER_RECLAIM: u64 = 1 << 48;
+
 record! {
     /// One state of a region. The default stands for "none yet".
     #[derive(Copy, Eq)]
@@ -58,6 +61,8 @@ record! {
         /// When an older cluster last called.
         4 => pub older_called: Option<UnixMillis>,
         5 => pub rival: Option<Rival>,
+        /// Number of reclaims so far.
+        6 => pub reclaims: u64,
     }
 }
 
@@ -133,6 +138,12 @@ impl SeenStamps {
         self.older_called.is_some_and(|called| is_recent(called, now))
     }
 
+    /// Returns the epoch that the shards compare for a sender. After a reclaim it exceeds all earlier ones. The real
+    /// cluster's own epoch can be lower than that of its copy, or than one that it once took from a wrong clock.
+    pub(crate) fn lift_epoch(&self, epoch: u64) -> u64 {
+        self.reclaims.saturating_mul(EPOCHS_PER_RECLAIM).saturating_add(epoch)
+    }
+
     pub(crate) fn answer(&self, now: UnixMillis) -> StampAnswer {
         let rival = self.rival.filter(|rival| is_recent(rival.called, now)).map(|rival| rival.counter);
         StampAnswer { keeps_stamps: true, newest: self.newest, accounts: self.accounts, rival, ..Default::default() }
@@ -150,6 +161,7 @@ impl SeenStamps {
             Purpose::Reclaim => {
                 self.see(call.stamp);
                 self.floor = self.floor.max(call.stamp.counter);
+                self.reclaims += 1;
                 self.older_called = None;
                 self.rival = None;
             }
@@ -311,6 +323,16 @@ mod tests {
         seen.apply(&call(Purpose::Raise, &raised(&copy, 4)), now);
         assert!(real.includes(seen.newest) && !copy.includes(seen.newest) && copy.newest().counter < seen.floor);
         assert!(!seen.has_older_caller(now) && seen.answer(now).rival.is_none());
+    }
+
+    #[test]
+    fn an_epoch_after_a_reclaim_outranks_one_from_a_wrong_clock() {
+        let right = 1_767_225_600_000;
+        let mut seen = SeenStamps::default();
+        assert_eq!(seen.lift_epoch(right), right);
+        let wrong = seen.lift_epoch(10 * right);
+        seen.apply(&call(Purpose::Reclaim, &raised(&OwnStamps::default(), 1)), UnixMillis(right));
+        assert!(wrong < seen.lift_epoch(right) && seen.lift_epoch(right) < seen.lift_epoch(right + 1));
     }
 
     #[test]

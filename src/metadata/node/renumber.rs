@@ -12,7 +12,7 @@
 use std::io;
 
 use cairn_catalog::keys::{Table, cluster_key, map_key, prefix_range, replicators_key, root_prefix, shard_key};
-use cairn_catalog::rows::{BucketRow, ClusterRestore, ClusterRow, MapKind, MapRow, Row, ShardRow};
+use cairn_catalog::rows::{BucketRow, ClusterRestore, ClusterRow, MapKind, MapRow, ReplicatorRoster, Row, ShardRow};
 use cairn_placement::{ClusterMap, ShardMap};
 use cairn_runtime::kv::{self, Kv, KvRead, KvWrite};
 use cairn_types::record::Record;
@@ -37,7 +37,7 @@ pub(super) async fn recovery_writes(kv: &dyn Kv, shard: ShardId, times: Recovery
         if shard != ShardId::ROOT {
             return Ok(writes);
         }
-        writes.push(forget_replicators());
+        writes.push(forget_replicators(view)?);
         renew_cluster_row(view, times, &mut writes)?;
         raise_configurations(view, &mut writes)?;
         suspend_migrations(view, &mut writes)?;
@@ -65,9 +65,13 @@ pub(super) fn new_recovery_mark(view: &dyn KvRead, shard: ShardId, now: UnixMill
 
 /// Returns the write that empties the list of running replicators. Destinations might already have seen a higher epoch
 /// than that of the recovered list. They would then refuse every replicated version. With an empty list, the next
-/// report of a replicator starts a new epoch, which is taken from the clock.
-pub(super) fn forget_replicators() -> KvWrite {
-    KvWrite::Delete(replicators_key())
+/// report of a replicator starts a new epoch, which is taken from the clock. The old epoch stays as a lower bound,
+/// because it may come from a clock that was ahead.
+pub(super) fn forget_replicators(view: &dyn KvRead) -> io::Result<KvWrite> {
+    let old = view.get(&replicators_key())?.map(ReplicatorRoster::from_value).transpose().map_err(io::Error::other)?;
+    let Some(old) = old else { return Ok(KvWrite::Delete(replicators_key())) };
+    let empty = ReplicatorRoster { epoch: old.epoch + 1, members: Vec::new(), ..old };
+    Ok(KvWrite::Put(replicators_key(), empty.to_value()))
 }
 
 /// Raises the next ids, and begins an unfinished restore.

@@ -41,7 +41,7 @@ impl NewStart {
         let mut writes = self.fence_all_sessions(shard);
         writes.push(new_recovery_mark(view, shard, self.now)?);
         if shard == ShardId::ROOT {
-            writes.push(forget_replicators());
+            writes.push(forget_replicators(view)?);
             self.replace_metadata_nodes(view, &mut writes)?;
             self.renew_maps(view, &mut writes)?;
             postpone_key_deletions(view, self.now, &mut writes)?;

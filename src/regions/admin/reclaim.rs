@@ -31,7 +31,7 @@ pub struct LinkReclaim {
     pub region: String,
     /// Whether the region has seen a state of this cluster that this cluster has never had.
     pub is_older: bool,
-    /// Whether this cluster has marked the link as contested.
+    /// Whether this cluster has marked the link as contested, or the region has just been called by two clusters.
     pub is_contested: bool,
     /// The parts of carried accounts that change here, because the region has a newer copy.
     pub taken_back: Vec<String>,
@@ -90,10 +90,11 @@ async fn plan(model: &Model, region: &Region, chosen: Option<Winner>) -> Result<
     }
     let partner = Partner::Region(region.name.clone());
     let sites = &model.replication().sites;
+    let standing = sites.standing(region.cluster).await?;
     let mut effects = LinkReclaim {
         region: region.name.clone(),
-        is_older: sites.standing(region.cluster).await?.is_older,
-        is_contested: doubts.about(&partner) == Some(Doubt::Contested(partner)),
+        is_older: standing.is_older,
+        is_contested: standing.has_rival || doubts.about(&partner) == Some(Doubt::Contested(partner)),
         taken_back: Vec::new(),
         overwritten: Vec::new(),
     };

@@ -373,6 +373,16 @@ impl Request {
             | Self::Returning(_) => false,
         }
     }
+
+    /// Returns the epoch of the caller's replicators. Only a change has one.
+    pub(super) fn epoch_mut(&mut self) -> Option<&mut u64> {
+        match self {
+            Self::Deliver(Batch { epoch, .. })
+            | Self::BeginUpload(BeginUpload { epoch, .. })
+            | Self::DeliverPart(DeliverPart { epoch, .. }) => Some(epoch),
+            _ => None,
+        }
+    }
 }
 
 impl Item {

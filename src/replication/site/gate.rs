@@ -38,6 +38,8 @@ pub struct LinkStanding {
     pub is_older: bool,
     /// Whether the region's copies of the carried accounts have changes that this cluster has never had.
     pub has_older_accounts: bool,
+    /// Whether a second cluster with this id has called the region recently. The next start here would find a contest.
+    pub has_rival: bool,
 }
 
 /// This process's knowledge about each link.
@@ -171,7 +173,7 @@ impl Sites {
         }
         // A process that ran before the rival's state was copied belongs to the real cluster. Any other process may
         // belong to a copy that has merely been the first to call.
-        let first_counter = *gate.state.lock().first_counter.get_or_insert(own.newest().counter);
+        let first_counter = *gate.state.lock().first_counter.get_or_insert_with(|| own.newest().counter);
         if answer.rival.is_some_and(|rival| rival <= first_counter) {
             self.contest(&partner, "the region is called by two clusters, and cannot tell which is the copy").await?;
             return Err(SiteError::Waits(Doubt::Contested(partner).to_string()));
@@ -236,7 +238,8 @@ impl Sites {
         let is_older = !own.includes(answer.newest);
         // After a move that these stamps have missed, the region may have changed the accounts as their home.
         let has_missed_move = is_older && homes.last_move.term > own.term;
-        Ok(LinkStanding { is_older, has_older_accounts: has_missed_move || !own.includes(answer.accounts) })
+        let has_older_accounts = has_missed_move || !own.includes(answer.accounts);
+        Ok(LinkStanding { is_older, has_older_accounts, has_rival: answer.rival.is_some() })
     }
 
     /// Makes this cluster the one that `region` follows, and ends the contest. Can be repeated. Needs format 3.
@@ -328,12 +331,17 @@ impl LocalSite {
         Ok(seen.answer(now))
     }
 
-    /// Refuses a delivery from a cluster that was shut out after its last check, or that runs a release without stamps
-    /// on an old backup.
-    pub(super) async fn require_floor(&self, from: ClusterId, counter: u64) -> Result<(), SiteError> {
-        if from != self.cluster && counter < self.seen_stamps(from).await?.floor {
+    /// Refuses a change from a cluster that was shut out after its last check, or that runs a release without stamps
+    /// on an old backup. Otherwise lifts `epoch` above those from before the last reclaim.
+    pub(super) async fn admit_sender(&self, from: ClusterId, counter: u64, epoch: &mut u64) -> Result<(), SiteError> {
+        if from == self.cluster {
+            return Ok(());
+        }
+        let seen = self.seen_stamps(from).await?;
+        if counter < seen.floor {
             return Err(SiteError::Unavailable("the region has seen a newer state of the sender".to_owned()));
         }
+        *epoch = seen.lift_epoch(*epoch);
         Ok(())
     }
 }

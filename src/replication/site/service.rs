@@ -62,7 +62,7 @@ impl LocalSite {
     async fn visit(
         &self,
         origin: Origin,
-        call: BucketCall,
+        mut call: BucketCall,
         body: &mut LinkBody,
     ) -> Result<(SiteAnswer, LinkBody), SiteError> {
         let Some(bucket) = self.bucket(&call.bucket).await? else {
@@ -74,8 +74,10 @@ impl LocalSite {
             return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
         }
         let is_write = call.request.is_change();
-        if let (Origin::Cluster(from), Request::Deliver(_)) = (origin, &call.request) {
-            self.require_floor(from, call.counter).await?;
+        if let Origin::Cluster(from) = origin
+            && let Some(epoch) = call.request.epoch_mut()
+        {
+            self.admit_sender(from, call.counter, epoch).await?;
         }
         // A handover compares the two buckets of a disabled account, so that account may still read its own bucket.
         if matches!(origin, Origin::Cluster(_))
