@@ -11,6 +11,7 @@
 mod checks;
 mod client;
 mod cluster;
+mod doubts;
 mod faults;
 mod healing_seed;
 mod lifecycle;
@@ -25,5 +26,6 @@ mod regions;
 mod runs;
 mod same_log;
 mod versioned_seed;
+mod webhook;
 mod workload;
 mod zones_seed;

@@ -45,13 +45,17 @@ pub(crate) fn watched_run(watch: &LogWatch, seed: u64) -> Outcome<()> {
 }
 
 async fn scenario(world: &SimWorld, script: &Script) {
-    let cluster = SimCluster::start(world, script.shape).await;
-    let writers = Writers::new(&cluster).await;
+    operate(&SimCluster::start(world, script.shape).await, script).await;
+}
+
+/// Takes the steps of `script` on a healthy cluster, while the oracle watches the drives.
+pub(crate) async fn operate(cluster: &SimCluster, script: &Script) {
+    let writers = Writers::new(cluster).await;
     for _ in 0..FIRST_OBJECTS {
         assert!(writers.put_one().await, "a healthy cluster takes writes");
     }
-    let oracle = Oracle::new(&cluster, writers.ledger()).await;
-    let operator = Operator::new(&cluster, script.shape, &oracle, &writers);
+    let oracle = Oracle::new(cluster, writers.ledger()).await;
+    let operator = Operator::new(cluster, script.shape, &oracle, &writers);
     let work = async {
         select(Box::pin(operator.follow(&script.steps)), Box::pin(writers.write_steadily())).await;
         operator.wait_until_healed().await;
@@ -64,9 +68,7 @@ async fn scenario(world: &SimWorld, script: &Script) {
 }
 
 /// Runs the seeds on all cores, and names every seed that fails.
-#[test]
-fn one_seed_keeps_every_promise_under_an_operator() {
-    let seeds = seeds(SEEDS);
+pub(crate) fn run_on_all_cores(seeds: &Range<u64>, run: fn(u64) -> Outcome<()>) {
     let next = AtomicU64::new(seeds.start);
     let failures = || -> Vec<u64> {
         let taken = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
@@ -79,6 +81,11 @@ fn one_seed_keeps_every_promise_under_an_operator() {
         threads.into_iter().flat_map(|thread| thread.join().expect("the panics of runs are caught")).collect()
     });
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
+}
+
+#[test]
+fn one_seed_keeps_every_promise_under_an_operator() {
+    run_on_all_cores(&seeds(SEEDS), run);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use cairn_types::planted::Bug;
 use crate::log_watch::LogWatch;
 use crate::operator::{Script, Step};
 use crate::runs::old_cache::a_policy_governs_where_a_cache_is_old;
-use crate::{healing_seed, lifecycle, migration, operator_seed, regions, versioned_seed, zones_seed};
+use crate::{doubts, healing_seed, lifecycle, migration, operator_seed, regions, versioned_seed, zones_seed};
 
 /// Number of seeds that are tried for a bug.
 const SEEDS_MAX: usize = 12;
@@ -34,6 +34,12 @@ fn is_found(bug: Bug, run: Run, symptoms: &[&str]) {
 fn is_found_by_the_oracle(bug: Bug, step: Step, symptoms: &[&str]) {
     let seeds = operator_seed::SEEDS.filter(|seed| Script::of(*seed).steps.contains(&step));
     is_found_among(seeds, bug, operator_seed::watched_run, symptoms);
+}
+
+/// Like [`is_found`], for the run with all features. Tries only the seeds whose script `fits`.
+fn is_found_in_doubt(bug: Bug, fits: impl Fn(&doubts::Script) -> bool, symptoms: &[&str]) {
+    let seeds = doubts::SEEDS.filter(|seed| fits(&doubts::Script::of(*seed)));
+    is_found_among(seeds, bug, doubts::watched_run, symptoms);
 }
 
 fn is_found_among(seeds: impl Iterator<Item = u64>, bug: Bug, run: Run, symptoms: &[&str]) {
@@ -140,6 +146,34 @@ fn the_oracle_detects_a_new_region_without_the_replicas_from_a_lost_one() {
 #[test]
 fn the_oracle_detects_a_takeover_that_hides_a_backfill() {
     is_found(Bug::GapsNotAnnounced, regions::watched_run, &["waiting\" is untrue"]);
+}
+
+#[test]
+fn the_oracle_detects_a_restored_migration_that_follows_its_emptied_source() {
+    let fits = |script: &doubts::Script| script.undoes(doubts::Step::FinishMigration);
+    is_found_in_doubt(Bug::MigrationResumedByRestore, fits, &["gone from every place: migrated/"]);
+}
+
+#[test]
+fn the_oracle_detects_a_region_that_follows_its_restored_home() {
+    let fits = |script: &doubts::Script| script.undoes(doubts::Step::RevokeKey);
+    is_found_in_doubt(Bug::OlderHomeFollowed, fits, &["a revoked key works again in West"]);
+}
+
+#[test]
+fn the_oracle_detects_a_copy_that_deletes_on_the_tier_of_its_original() {
+    let fits = |script: &doubts::Script| script.steps.contains(&doubts::Step::StartCopy(doubts::CopyStart::Later));
+    is_found_in_doubt(Bug::TierOwnerIgnored, fits, &["gone from every place: logs/"]);
+}
+
+#[test]
+fn the_oracle_detects_an_expiry_by_a_clock_that_has_jumped() {
+    let is_far = |step: &doubts::Step| matches!(step, doubts::Step::MoveClock(jump) if !jump.is_tolerated());
+    is_found_in_doubt(
+        Bug::ClockJumpTrusted,
+        |script| script.steps.iter().any(is_far),
+        &["gone from every place: logs/"],
+    );
 }
 
 #[test]

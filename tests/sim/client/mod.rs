@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_runtime::{Context, OnExit};
+use cairn_runtime::{Clock, Context, OnExit};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::payload::PayloadMode;
@@ -45,6 +45,8 @@ pub(crate) struct S3Client {
     context: Context,
     endpoints: Vec<SocketAddr>,
     signer: Signer,
+    /// Dates the signatures.
+    clock: Clock,
     idle: Mutex<BTreeMap<usize, SendRequest<Full<Bytes>>>>,
 }
 
@@ -56,7 +58,13 @@ impl S3Client {
     }
 
     pub(crate) fn signing(endpoints: Vec<SocketAddr>, signer: Signer) -> Self {
-        Self { context: Context::current(), endpoints, signer, idle: Mutex::default() }
+        let context = Context::current();
+        Self { clock: context.clock.clone(), context, endpoints, signer, idle: Mutex::default() }
+    }
+
+    /// Dates the signatures by a gateway's clock, as an SDK does once it has learnt the skew.
+    pub(crate) fn with_clock(self, clock: Clock) -> Self {
+        Self { clock, ..self }
     }
 
     /// Returns the number of gateways.
@@ -84,7 +92,7 @@ impl S3Client {
         }
         let query = (!query.is_empty()).then_some(query);
         let unsigned = UnsignedRequest { method: &method, path: &path, query: query.as_deref() };
-        let now = self.context.clock.wall();
+        let now = self.clock.wall();
         // IAM and STS are served at `/`, and want the body signed.
         let payload =
             if path == "/" { PayloadMode::Signed(Sha256::digest(&body).into()) } else { PayloadMode::Unsigned };

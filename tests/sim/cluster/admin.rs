@@ -9,6 +9,7 @@ use cairn_runtime::{Context, OnExit};
 use cairn_s3::auth::SecretKey;
 use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::payload::PayloadMode;
+use cairn_types::UnixMillis;
 use http::header::HOST;
 use http::{Method, Request};
 use http_body_util::{BodyExt, Full};
@@ -26,7 +27,8 @@ impl SimCluster {
     /// Performs an operation of the admin API at the first gateway. The error is the body of the refusal.
     pub(crate) async fn admin<O: AdminOperation>(&self, operation: &O) -> Result<O::Answer, String> {
         let body = String::from_utf8(operation.body()).expect("JSON is text");
-        let answer = self.first_gateway.ask(signed(&O::METHOD, O::PATH, body.clone().into())).await;
+        let request = signed(&O::METHOD, O::PATH, body.clone().into(), self.clock().wall());
+        let answer = self.first_gateway.ask(request).await;
         let (Ok(text) | Err(text)) = &answer;
         log(format!("admin at {} {} {body}: {text:.LOGGED_CHARACTERS_MAX$}", self.first_gateway.name, O::PATH));
         Ok(serde_json::from_str(&answer?).expect("the answer has the operation's type"))
@@ -61,13 +63,12 @@ async fn exchange(request: Request<Bytes>) -> anyhow::Result<String> {
     Ok(text)
 }
 
-fn signed(method: &Method, path: &str, body: Bytes) -> Request<Bytes> {
+fn signed(method: &Method, path: &str, body: Bytes, now: UnixMillis) -> Request<Bytes> {
     let payload = PayloadMode::Signed(Sha256::digest(&body).into());
     let mut request =
         Request::builder().method(method).uri(path).header(HOST, ADMIN_ADDRESS).body(body).expect("a good request");
     let signer = Signer::new(ACCESS_KEY.to_owned(), SecretKey::new(SECRET_KEY.to_owned()), REGION.to_owned());
     let unsigned = UnsignedRequest { method, path, query: None };
-    let now = Context::current().clock.wall();
     signer.with_service(SERVICE).sign_headers(unsigned, request.headers_mut(), payload, now).expect("it can be signed");
     request
 }

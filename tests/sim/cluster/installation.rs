@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cairn_config::{Flags, Resolved, Role};
 use cairn_model::ClusterKey;
+use cairn_node::Rehearsal;
 use cairn_runtime::sim::SimNode;
 use cairn_runtime::{Context, Tasks};
 use cairn_tls::{AUTHORITIES_FILE, Authority, CERTIFICATE_FILE, CertificateOrder, Credentials, Identity, KEY_FILE};
@@ -35,10 +36,12 @@ pub(super) struct Installation {
     pub(super) cluster_key: String,
     /// The setting `metadata`. A process reads it when it starts.
     pub(super) contacts: Mutex<Vec<Address>>,
+    /// The flag `--rehearsal` of a server or a metadata node.
+    pub(super) rehearsal: Option<Rehearsal>,
     pub(super) breakpoints: Breakpoints,
     /// The tasks of the test's own node. They start a process again after it has exited.
     pub(super) supervisor: Tasks,
-    authority: Authority,
+    authority: Arc<Authority>,
 }
 
 impl Installation {
@@ -48,9 +51,23 @@ impl Installation {
             shape,
             cluster_key: ClusterKey::generate(&context.entropy).as_str().to_owned(),
             contacts: Mutex::default(),
+            rehearsal: None,
             breakpoints: Breakpoints::default(),
             supervisor: context.tasks,
-            authority: Authority::generate().expect("an authority can be made"),
+            authority: Arc::new(Authority::generate().expect("an authority can be made")),
+        })
+    }
+
+    /// Returns the same secrets and settings for a copy of the cluster. The caller sets the contacts.
+    pub(super) fn copy(&self, rehearsal: Option<Rehearsal>) -> Arc<Self> {
+        Arc::new(Self {
+            shape: self.shape,
+            cluster_key: self.cluster_key.clone(),
+            contacts: Mutex::default(),
+            rehearsal,
+            breakpoints: Breakpoints::default(),
+            supervisor: self.supervisor.clone(),
+            authority: Arc::clone(&self.authority),
         })
     }
 

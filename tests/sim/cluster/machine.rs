@@ -65,6 +65,19 @@ impl Machine {
         self
     }
 
+    /// Returns a machine with the same certificate, and with a snapshot of each drive in the same directory.
+    pub(super) fn copy_to(&self, installation: &Arc<Installation>, host: SimNode) -> Self {
+        let copy = Self { name: self.name.clone(), ..Self::new(installation, self.role, host) };
+        let state = self.state.lock();
+        for (directory, drive) in &state.drives {
+            let volume = drive.volume.fork();
+            volume.lose_power();
+            copy.mount(directory, Drive::new(volume));
+        }
+        copy.state.lock().configured.clone_from(&state.configured);
+        copy
+    }
+
     /// Returns the id that the node had when it was last seen.
     pub(crate) fn node(&self) -> NodeId {
         self.state.lock().node.expect("the node has joined the cluster")
@@ -151,7 +164,8 @@ impl Machine {
         }
     }
 
-    fn expect_errors(&self, parts: &[&'static str]) {
+    /// Lets the present and all later processes log errors that contain one of `parts`.
+    pub(crate) fn expect_errors(&self, parts: &[&'static str]) {
         self.state.lock().expected_errors.extend(parts);
         self.renew_expected_errors();
     }

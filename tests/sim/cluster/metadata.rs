@@ -104,13 +104,25 @@ impl SimCluster {
 
     /// Runs `cairn admin metadata restore --replace` on a stopped node. The caller starts the node.
     pub(crate) async fn restore_metadata(&self, index: usize, file: Vec<u8>) {
-        let machine = &self.metadata_machines[index];
+        self.restore_on(&self.metadata_machines[index], file).await;
+    }
+
+    /// Cuts the power of a server or of the only metadata node, restores a backup there, and starts the process.
+    pub(crate) async fn go_back_to(&self, file: Vec<u8>) {
+        let machine = self.metadata_machines.first().unwrap_or(&self.first_gateway);
+        machine.crash().await;
+        self.restore_on(machine, file).await;
+        machine.start().await;
+    }
+
+    async fn restore_on(&self, machine: &Machine, file: Vec<u8>) {
         let (context, data) = (machine.host.restart(), data_of(machine));
         let backup =
             BackupReader::open(Box::new(Cursor::new(file)) as _, &self.cluster_key()).expect("the backup can be read");
-        let order = RestoreOrder { data: &data, name: Some(&machine.name), replaces: true };
+        let name = (!self.installation.shape.is_server()).then_some(&machine.name);
+        let order = RestoreOrder { data: &data, name, replaces: true, rehearsal: None };
         let restored = context.clone().scope(restore(&context, backup, &order)).await;
-        machine.note_node(restored.expect("a whole backup can be restored"));
+        machine.note_node(restored.expect("a whole backup can be restored").node);
         machine.kill().await;
     }
 

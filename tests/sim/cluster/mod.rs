@@ -2,6 +2,7 @@
 
 mod admin;
 mod calls;
+mod copy;
 mod disks;
 mod drive;
 mod installation;
@@ -26,7 +27,7 @@ use cairn_node::Trust;
 use cairn_repair::{Collector, CollectorSettings, grow_map};
 use cairn_rpc::{HttpTransport, Security, Transport};
 use cairn_runtime::sim::{SimNode, SimWorld, log};
-use cairn_runtime::{Context, Instant, OnExit};
+use cairn_runtime::{Clock, Context, Instant, OnExit};
 use cairn_storage::StorageDirectory;
 use cairn_types::{MIB, NodeId, SessionId};
 use futures::future::join_all;
@@ -137,6 +138,16 @@ pub(crate) struct SimCluster {
     machines: Mutex<Vec<Machine>>,
     /// The process that takes the operator's commands.
     first_gateway: Machine,
+    /// The clock of that process's machine.
+    clock: Clock,
+}
+
+/// The machines of a cluster, by role. A server is both the storage node and the gateway.
+struct Processes {
+    metadata: Vec<Machine>,
+    storage: Vec<Machine>,
+    gateways: Vec<Machine>,
+    replicators: Vec<Machine>,
 }
 
 impl SimCluster {
@@ -147,7 +158,7 @@ impl SimCluster {
 
     /// Like `start`, for a world with several clusters. The names of the machines begin with `prefix`.
     pub(crate) async fn start_with_prefix(world: &SimWorld, prefix: &str, shape: Shape) -> Self {
-        let (context, installation) = (Context::current(), Installation::new(shape));
+        let installation = Installation::new(shape);
         let machines = |role: Role, count: usize, drives: usize| -> Vec<Machine> {
             let hosts = (0..count).map(|index| world.add_node(&format!("{prefix}{}-{index}", role.name())));
             hosts.map(|host| Machine::new(&installation, role, host).with_drives(drives)).collect()
@@ -157,14 +168,31 @@ impl SimCluster {
         let storage = machines(with_disks, shape.storage, shape.disks_per_node);
         let gateways = if shape.is_server() { storage.clone() } else { machines(Role::Gateway, shape.gateways, 0) };
         let replicators = machines(Role::Replicator, shape.replicators, 0);
+        let processes = Processes { metadata, storage, gateways: gateways.clone(), replicators: replicators.clone() };
+        let cluster = Self::of(world, installation, processes);
+        if !shape.is_server() {
+            Box::pin(cluster.found(&Context::current())).await;
+        }
+        join_all(gateways.iter().chain(&replicators).map(Machine::start)).await;
+        cluster
+    }
+
+    /// Makes a cluster of machines whose processes have yet to be started.
+    fn of(world: &SimWorld, installation: Arc<Installation>, processes: Processes) -> Self {
+        let Processes { metadata, storage, gateways, replicators } = processes;
+        let context = Context::current();
         let hosts = |machines: &[Machine]| machines.iter().map(|machine| machine.host.clone()).collect();
         let catalog = MetadataClient::new(context.clone(), Directory::new());
-        let cluster = Self {
+        if installation.shape.is_server() {
+            let follow = follow_members(storage[0].clone(), catalog.directory().clone());
+            context.tasks.spawn("follow the members", OnExit::Report, follow);
+        }
+        Self {
             world: world.clone(),
             metadata: hosts(&metadata),
             storage: hosts(&storage),
             gateways: hosts(&gateways),
-            replicators: replicators.clone(),
+            replicators,
             collector: collector(&context, &catalog),
             catalog,
             installation,
@@ -172,15 +200,8 @@ impl SimCluster {
             superseded: Mutex::default(),
             machines: Mutex::new(storage),
             first_gateway: gateways[0].clone(),
-        };
-        if shape.is_server() {
-            let follow = follow_members(cluster.machine(0), cluster.catalog.directory().clone());
-            context.tasks.spawn("follow the members", OnExit::Report, follow);
-        } else {
-            Box::pin(cluster.found(&context)).await;
+            clock: gateways[0].host.context().clock,
         }
-        join_all(gateways.iter().chain(&replicators).map(Machine::start)).await;
-        cluster
     }
 
     /// Starts the metadata nodes, runs `cairn cluster init`, starts the storage nodes, and takes their disks into use.
@@ -214,6 +235,18 @@ impl SimCluster {
             .chain(&self.storage)
             .chain(&self.gateways)
             .chain(self.replicators.iter().map(|machine| &machine.host))
+    }
+
+    /// Returns each machine once. The cluster must have only one gateway.
+    pub(crate) fn all_machines(&self) -> Vec<Machine> {
+        let gateway = (!self.installation.shape.is_server()).then(|| self.first_gateway.clone());
+        let others = self.machines().into_iter().chain(gateway).chain(self.replicators.clone());
+        self.metadata_machines.iter().cloned().chain(others).collect()
+    }
+
+    /// Returns the clock of the first gateway.
+    pub(crate) fn clock(&self) -> Clock {
+        self.clock.clone()
     }
 
     /// Starts the process of a storage node, unless it runs.

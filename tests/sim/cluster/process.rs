@@ -96,7 +96,8 @@ impl Machine {
     }
 
     async fn run(&self) {
-        let process = Process::new(Context::current(), Arc::new(self.clone()), None);
+        let mut process = Process::new(Context::current(), Arc::new(self.clone()), None);
+        process.rehearsal = self.installation.rehearsal;
         let readiness = process.readiness.clone();
         *self.process.members.lock() = process.metadata.clone();
         let stop = self.start_role(process).await.unwrap_or_else(|error| panic!("the start fails: {error:#}"));

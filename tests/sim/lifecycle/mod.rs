@@ -7,7 +7,7 @@ mod bucket;
 mod check;
 mod faults;
 mod races;
-mod rule;
+pub(crate) mod rule;
 
 use std::cell::Cell;
 use std::net::SocketAddr;

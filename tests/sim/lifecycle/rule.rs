@@ -9,21 +9,21 @@ pub(super) const DAY: Duration = Duration::from_secs(2);
 
 /// The class that is mapped to a pool, and the class that is mapped to the tier.
 pub(super) const POOL_CLASS: &str = "STANDARD_IA";
-pub(super) const TIER_CLASS: &str = "GLACIER_IR";
+pub(crate) const TIER_CLASS: &str = "GLACIER_IR";
 
 /// The only tag that a version can have.
 pub(super) const TAG: &str = "<Tag><Key>old</Key><Value>yes</Value></Tag>";
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Rule {
-    pub(super) prefix: &'static str,
-    pub(super) needs_tag: bool,
-    pub(super) days: u32,
-    pub(super) action: Action,
+pub(crate) struct Rule {
+    pub(crate) prefix: &'static str,
+    pub(crate) needs_tag: bool,
+    pub(crate) days: u32,
+    pub(crate) action: Action,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Action {
+pub(crate) enum Action {
     /// Expires current versions, and delete markers that are alone.
     Expire,
     /// Removes noncurrent versions, except for the newest `kept`.
@@ -34,7 +34,7 @@ pub(super) enum Action {
 
 impl Rule {
     /// Returns a rule that acts on all versions under `prefix` after one day.
-    pub(super) fn new(prefix: &'static str, action: Action) -> Self {
+    pub(crate) fn new(prefix: &'static str, action: Action) -> Self {
         Self { prefix, needs_tag: false, days: 1, action }
     }
 
@@ -55,7 +55,7 @@ impl Rule {
         [Action::Expire, noncurrent, Action::Move(POOL_CLASS), Action::Move(TIER_CLASS)].map(rule).into()
     }
 
-    pub(super) fn xml(&self) -> String {
+    pub(crate) fn xml(&self) -> String {
         let Self { prefix, days, .. } = self;
         let filter = match self.needs_tag {
             true => format!("<And><Prefix>{prefix}</Prefix>{TAG}</And>"),

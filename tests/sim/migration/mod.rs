@@ -4,8 +4,8 @@
 #![allow(clippy::unwrap_used, reason = "a failed step fails the run, and the panic names its line")]
 
 mod client;
-mod model;
-mod source;
+pub(crate) mod model;
+pub(crate) mod source;
 
 use std::cell::Cell;
 use std::ops::Range;

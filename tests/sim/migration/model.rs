@@ -8,16 +8,16 @@ use cairn_types::UnixMillis;
 use md5::{Digest, Md5};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Versioning {
+pub(crate) enum Versioning {
     Off,
     On,
 }
 
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Body(pub(super) Bytes);
+pub(crate) struct Body(pub(crate) Bytes);
 
 #[derive(Clone, Debug)]
-pub(super) struct Version {
+pub(crate) struct Version {
     pub(super) id: String,
     /// `None` for a delete marker.
     pub(super) body: Option<Body>,
@@ -27,10 +27,10 @@ pub(super) struct Version {
 
 /// The versions of a key, newest first.
 #[derive(Clone, Default, Debug)]
-pub(super) struct History(pub(super) Vec<Version>);
+pub(crate) struct History(pub(super) Vec<Version>);
 
 #[derive(Clone, Debug)]
-pub(super) enum Change {
+pub(crate) enum Change {
     Put(Body),
     Delete,
     DeleteVersion(String),

@@ -50,8 +50,8 @@ pub(super) enum Fault {
 }
 
 #[derive(Clone)]
-pub(super) struct FakeSource {
-    pub(super) address: SocketAddr,
+pub(crate) struct FakeSource {
+    pub(crate) address: SocketAddr,
     pub(super) versioning: Versioning,
     clock: Clock,
     state: Arc<Mutex<State>>,
@@ -67,7 +67,7 @@ struct State {
 type Query = BTreeMap<String, String>;
 
 impl FakeSource {
-    pub(super) async fn start(host: &SimNode, versioning: Versioning, random: Random) -> Self {
+    pub(crate) async fn start(host: &SimNode, versioning: Versioning, random: Random) -> Self {
         let (context, address) = (host.context(), SocketAddr::new(host.address(), 9_000));
         let listener = context.net.listen(address).await.unwrap();
         let state = State { keys: BTreeMap::new(), fault: None, calm_since: context.clock.now(), random };
@@ -100,12 +100,23 @@ impl FakeSource {
     }
 
     /// Changes a key, and returns its new history.
-    pub(super) fn change(&self, key: &str, change: Change) -> History {
+    pub(crate) fn change(&self, key: &str, change: Change) -> History {
         let mut state = self.state.lock();
         let id = (self.versioning == Versioning::On).then(|| format!("old.{:016x}", state.random.u64()));
         let history = state.keys.entry(key.to_owned()).or_default();
         history.apply(change, id, Some(self.clock.wall()));
         history.clone()
+    }
+
+    /// Returns the current body of a key.
+    pub(crate) fn body_of(&self, key: &str) -> Option<Bytes> {
+        Some(self.state.lock().keys.get(key)?.current()?.0.clone())
+    }
+
+    /// Deletes every version.
+    pub(crate) fn empty(&self) {
+        log("the source is emptied");
+        self.state.lock().keys.clear();
     }
 
     async fn serve(self, request: Request<()>) -> io::Result<Response<UnsyncBoxBody<Bytes, Infallible>>> {

@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use self::clients::Client;
 use self::operator::Operator;
 use self::oracle::Ledger;
-use self::region::Region;
+pub(crate) use self::region::Region;
 use crate::log_watch::LogWatch;
 
 const BUCKET: &str = "photos";

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cairn_regions::admin::RuleOptions;
 use cairn_regions::admin::failover::{HandOver, TakeOver};
-use cairn_regions::admin::region::{InviteRegion, JoinRegion, RemoveRegion, SetRegion};
+use cairn_regions::admin::region::{RemoveRegion, SetRegion};
 use cairn_regions::admin::replication::{
     ChangeReplication, Direction, EnableReplication, ListDirections, ReplicationMode, RouteAction, RouteChoice,
     ShowReplication, VerifyReplication,
@@ -102,10 +102,7 @@ impl<'a> Operator<'a> {
     /// Links the standby region, which is empty, and replicates the bucket to it.
     async fn pair(&mut self) {
         let (writer, standby) = (self.stage.writer(), &self.standby);
-        let invite = InviteRegion { name: Some(writer.name()), endpoints: standby.endpoints(), valid_for_seconds: 600 };
-        let token = standby.administer(invite).await.unwrap().token;
-        let join = JoinRegion { token, name: standby.name(), endpoints: writer.endpoints(), accounts: Vec::new() };
-        writer.administer(join).await.unwrap();
+        writer.link(standby, Vec::new()).await;
         let bytes_per_second = Some(BANDWIDTHS[self.random.index(BANDWIDTHS.len())]);
         let limit = SetRegion {
             name: standby.name(),

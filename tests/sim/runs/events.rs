@@ -1,119 +1,27 @@
 //! N1 and N2: every acknowledged write gets its event, and the events of a key first arrive in order. Replicators and
 //! leaders crash, and the webhook refuses, hangs and loses its answers.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::net::SocketAddr;
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cairn_admin::target::{AddTarget, TargetSettings};
 use cairn_catalog::rows::ReaderKind;
-use cairn_runtime::net::BoxStream;
+use cairn_runtime::Context;
 use cairn_runtime::sim::seeds;
-use cairn_runtime::{Context, OnExit};
 use cairn_types::ShardId;
 use cairn_types::planted::Bug;
 use futures::future::{join, join_all};
 use http::Method;
-use parking_lot::Mutex;
-use serde_json::Value;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
 use super::{BUCKET, Fixture, body, simulate_on, sleep, status_of};
 use crate::client::S3Request;
 use crate::cluster::{Shape, deadline};
+use crate::webhook::{RULE, Webhook, Write, put_rules};
 
 const SHAPE: Shape = Shape { data_shards: 1, replicators: 2, ..Shape::UNHEALED };
-const RULE: &str =
-    "<QueueConfiguration><Queue>arn:aws:sqs:::hook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration>";
-
-/// A key, and the size that tells the key's writes apart.
-type Write = (String, u64);
-
-#[derive(Default)]
-struct Webhook {
-    is_faulty: bool,
-    taken: BTreeSet<Write>,
-    /// The sequencer and the size of each key's events, in the order of their first arrival.
-    arrivals: BTreeMap<String, Vec<(String, u64)>>,
-}
-
-async fn serve(webhook: Arc<Mutex<Webhook>>, stream: BoxStream) -> io::Result<()> {
-    let mut stream = BufReader::new(stream);
-    loop {
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            if stream.read_line(&mut head).await? == 0 {
-                return Ok(());
-            }
-        }
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-        let mut message = vec![0; length.expect("an event has a length")];
-        stream.read_exact(&mut message).await?;
-        let fate = webhook.lock().is_faulty.then(|| Context::current().entropy.below(60));
-        match fate {
-            Some(0..6) => stream.write_all(b"HTTP/1.1 500 No\r\ncontent-length: 0\r\n\r\n").await?,
-            Some(6) => {
-                sleep(12).await;
-                webhook.lock().take(&message);
-                return Ok(());
-            }
-            _ => {
-                webhook.lock().take(&message);
-                stream.write_all(b"HTTP/1.1 204 Yes\r\n\r\n").await?;
-            }
-        }
-    }
-}
-
-impl Webhook {
-    fn take(&mut self, message: &[u8]) {
-        let message: Value = serde_json::from_slice(message).expect("an event is JSON");
-        let object = &message["Records"][0]["s3"]["object"];
-        if let (Some(key), Some(size)) = (object["key"].as_str(), object["size"].as_u64())
-            && self.taken.insert((key.to_owned(), size))
-        {
-            self.arrivals.entry(key.to_owned()).or_default().push((object["sequencer"].to_string(), size));
-        }
-    }
-
-    fn check(&self, acknowledged: &BTreeSet<Write>) {
-        let mut faults: Vec<_> =
-            acknowledged.difference(&self.taken).map(|write| format!("N1: {write:?} has no event")).collect();
-        for (key, arrivals) in &self.arrivals {
-            let sizes =
-                arrivals.iter().map(|(_, size)| *size).filter(|size| acknowledged.contains(&(key.clone(), *size)));
-            if !(arrivals.is_sorted_by(|one, next| one.0 < next.0) && sizes.is_sorted()) {
-                faults.push(format!("N2: the events of {key} are out of order: {arrivals:?}"));
-            }
-        }
-        assert!(faults.is_empty(), "{faults:#?}");
-    }
-}
 
 impl Fixture {
-    async fn start_webhook(&self) -> Arc<Mutex<Webhook>> {
-        let (host, webhook) = (self.cluster.world.add_node("webhook"), Arc::default());
-        let (context, address) = (host.context(), SocketAddr::new(host.address(), 8_080));
-        let listener = context.net.listen(address).await.expect("the address is free");
-        let (tasks, shared) = (context.tasks.clone(), Arc::clone(&webhook));
-        context.tasks.spawn("webhook", OnExit::Ignore, async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                tasks.spawn("webhook connection", OnExit::Ignore, serve(Arc::clone(&shared), stream));
-            }
-        });
-        let (kind, endpoint) = (Some("webhook".to_owned()), Some(format!("http://{address}/")));
-        let settings = TargetSettings { kind, endpoint, ..TargetSettings::default() };
-        self.cluster.admin(&AddTarget { name: "hook".into(), settings }).await.expect("the target is valid");
-        webhook
-    }
-
     async fn set_notification_rules(&self, rules: &str) {
-        let document = format!("<NotificationConfiguration>{rules}</NotificationConfiguration>");
-        let request = S3Request::bucket(Method::PUT, BUCKET).query("notification").body(document.into());
-        let request = request.header("x-amz-skip-destination-validation", "true");
-        assert_eq!(status_of(self.s3.send(0, request).await), 200);
+        assert_eq!(status_of(self.s3.send(0, put_rules(BUCKET, rules)).await), 200);
     }
 
     /// Writes one key again and again, and returns the acknowledged writes.
@@ -153,7 +61,7 @@ async fn pause_up_to(millis: u64) {
 
 fn deliver_under_faults(seed: u64) {
     simulate_on(SHAPE, seed, |fixture| async move {
-        let webhook = fixture.start_webhook().await;
+        let webhook = Webhook::start(&fixture.cluster).await;
         fixture.set_notification_rules(RULE).await;
         webhook.lock().is_faulty = true;
         let writers = join_all((0..12).map(|number| fixture.keep_writing(number)));
@@ -169,7 +77,7 @@ fn deliver_under_faults(seed: u64) {
         }
         let (webhook, acknowledged) = (webhook.lock(), BTreeSet::from_iter(writes.concat()));
         webhook.check(&acknowledged);
-        assert!(acknowledged.len() > 200 && !webhook.arrivals.contains_key("late"));
+        assert!(acknowledged.len() > 200 && !webhook.has_event_of("late"));
     });
 }
 
@@ -199,7 +107,7 @@ fn detects_a_write_that_is_missed_just_after_its_rule() {
 #[test]
 fn a_rule_gets_its_reader_back_after_a_recovery() {
     simulate_on(SHAPE, 2803, |fixture| async move {
-        let webhook = fixture.start_webhook().await;
+        let webhook = Webhook::start(&fixture.cluster).await;
         fixture.set_notification_rules(RULE).await;
         fixture.lose_reader(ReaderKind::Notification).await;
         fixture.recover_from_one_member().await;
