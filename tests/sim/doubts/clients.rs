@@ -66,9 +66,8 @@ impl Stage {
         log("client: checks that each feature works");
         let (cold, _) = self.put_for_good(LOGS, COLD).await;
         let (brief, _) = self.put_for_good(LOGS, BRIEF).await;
-        let (photo, body) = self.put_for_good(PHOTOS, WARM).await;
+        let photo = self.replicate_one().await;
         let logs = self.client(Side::East, LOGS);
-        wait_until("a replica arrives", async || has(self.client(Side::West, PHOTOS), &photo, &body).await).await;
         wait_until("an event arrives", async || self.webhook.lock().has_event_of(&photo.key)).await;
         self.wait_until_moved(&cold).await;
         let has_expired = async || logs.get(0, LOGS, &brief.key).await.is_ok_and(|answer| answer.status() == 404);
@@ -78,6 +77,13 @@ impl Stage {
             answer.is_ok_and(|answer| answer.code().as_deref() == Some("QuotaExceeded"))
         };
         wait_until("the quota refuses a write", is_refused).await;
+    }
+
+    /// Writes an object, and waits until west has it.
+    pub(super) async fn replicate_one(&self) -> Name {
+        let (name, body) = self.put_for_good(PHOTOS, WARM).await;
+        wait_until("a replica arrives", async || has(self.client(Side::West, PHOTOS), &name, &body).await).await;
+        name
     }
 
     pub(super) async fn wait_until_moved(&self, name: &Name) {

@@ -184,6 +184,7 @@ impl<'a> Operator<'a> {
         let known = stage.objects.borrow().names();
         let is_older = start == CopyStart::Later && !self.has_unfinished_restore;
         if is_older {
+            stage.replicate_one().await;
             let (name, _) = stage.put_for_good(LOGS, COLD).await;
             stage.wait_until_moved(&name).await;
         }

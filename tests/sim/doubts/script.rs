@@ -43,7 +43,7 @@ pub(crate) enum Step {
 pub(crate) enum CopyStart {
     /// The copy may be the first to use the tier and the link.
     AtOnce,
-    /// The original has moved further objects to the tier by then. The copy's clients delete all that they know.
+    /// The original has used the tier and the link by then. The copy's clients delete all that they know.
     Later,
     /// The copy starts at once, as a rehearsal. Its clients delete all that they know.
     Rehearsal,
