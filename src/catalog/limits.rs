@@ -322,3 +322,7 @@ pub const BUCKET_QUOTA_MAX: u64 = 100_000;
 /// A clock that is further ahead than this has jumped. Time servers make far smaller corrections, and lifecycle rules
 /// count in days.
 pub const CLOCK_JUMP_MS: u64 = 3_600_000;
+
+/// A clock that is further behind than this dates no versions, because they would be due as soon as it is set right. A
+/// start trusts a gap of a week, so undoing such a gap must raise no doubt.
+pub const CLOCK_BEHIND_MS: u64 = 7 * 86_400_000;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cairn_types::UnixMillis;
 use cairn_types::record::record;
 
-use crate::limits::CLOCK_JUMP_MS;
+use crate::limits::{CLOCK_BEHIND_MS, CLOCK_JUMP_MS};
 
 record! {
     /// One comparison of the leader's wall clock with the time that has provably passed.
@@ -31,7 +31,17 @@ impl ClockRow {
         if wall.0 > self.expected.0.saturating_add(CLOCK_JUMP_MS) { self.expected } else { wall }
     }
 
-    /// Returns the time that the leader's clock has skipped; `None` if the clock is not in doubt.
+    /// Returns whether the clock is so far behind that new versions and retentions must begin at the expected time.
+    pub fn is_behind(&self) -> bool {
+        self.expected.0 > self.wall.0.saturating_add(CLOCK_BEHIND_MS)
+    }
+
+    /// Returns the size of the jump, ahead or back; `None` if the clock is not in doubt.
+    pub fn jump(&self) -> Option<Duration> {
+        if self.is_behind() { Some(self.expected.since(self.wall)) } else { self.skipped() }
+    }
+
+    /// Returns the time that the leader's clock has skipped; `None` unless the clock has jumped ahead.
     pub fn skipped(&self) -> Option<Duration> {
         Some(self.wall.since(self.trusted(self.wall))).filter(|skipped| !skipped.is_zero())
     }

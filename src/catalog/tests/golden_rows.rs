@@ -878,6 +878,9 @@ fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
         HeadRow { summary: HeadSummary::of(&version), ..HeadRow::default() },
     );
     golden.row("version on a tier", version_key(bucket, key, order), version);
+    let restore = RestoreState { in_place: true, expires: UnixMillis(3), ..RestoreState::default() };
+    let restored = VersionRow { restored_in_place: Some(Box::new(restore)), ..VersionRow::default() };
+    golden.row("version restored in place", version_key(bucket, key, order), restored);
     golden.row(
         "part on a tier",
         part_key(bucket, key, upload, 1),
@@ -916,6 +919,9 @@ fn tier_scrubs(golden: &mut Golden, shard: ShardId, id: TierObjectId) {
     };
     let list = TierList { tiers: vec![tier], scrubs: vec![scrub], ..TierList::default() };
     golden.row("tiers with a scrub", tiers_key(), list);
+    let stamp = OwnerStamp { term: 1, counter: 2, nonce: 3 };
+    let stamps = vec![TierStamp { tier: "cold".into(), stamp, ..TierStamp::default() }];
+    golden.row("tiers with an owner's stamp", tiers_key(), TierList { stamps, ..TierList::default() });
 }
 
 fn replica_defaults(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {

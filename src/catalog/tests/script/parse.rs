@@ -242,10 +242,12 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
         verb if verb.starts_with("tiered-") => super::tiered::command(words),
         "note-clock" => {
             let row = |name| words.number(name).map(|time| ClockRow::agreeing(UnixMillis(time)));
-            NoteClock { row: row("time").unwrap(), replaces: row("replaces"), ..NoteClock::default() }.into_body()
+            NoteClock { row: row("time").expect("a time"), replaces: row("replaces"), ..NoteClock::default() }
+                .into_body()
         }
         "accept-clock" => {
-            AcceptClock { time: UnixMillis(words.number("time").unwrap()), ..AcceptClock::default() }.into_body()
+            AcceptClock { time: UnixMillis(words.number("time").expect("a time")), ..AcceptClock::default() }
+                .into_body()
         }
         "raise" => CommandBody::RaiseFormat(words.release().format),
         verb if verb.starts_with("job-") => super::jobs::command(words),
