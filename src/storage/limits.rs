@@ -156,5 +156,6 @@ const _: () = assert!(SPACE_WAIT_MAX.as_millis() < PING_WAIT_MAX.as_millis());
 // dead node would briefly count as up between two pings.
 const _: () = assert!(PING_INTERVAL.as_millis() + PING_WAIT_MAX.as_millis() < DOWN_RETRY.as_millis());
 
-/// The share of each device that downloads from tiers leave free besides its reserve, for clients and healing.
+/// The share of a disk's segments and free space that downloads from tiers leave free besides the disk's reserve, for
+/// clients and healing.
 pub(crate) const KEPT_FREE_PERCENT: u64 = 10;

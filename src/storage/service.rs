@@ -214,7 +214,9 @@ impl DiskStatus {
         // A disk refuses writes once it lacks its reserve for the index and two segments, and room for a next segment.
         let segment = (self.capacity_bytes / SEGMENTS_PER_DEVICE_MIN).min(SEGMENT_BYTES_DEFAULT);
         let reserve = kv::reserve_bytes(self.capacity_bytes) + 3 * segment;
-        self.free_bytes.saturating_sub(reserve + self.capacity_bytes / 100 * KEPT_FREE_PERCENT)
+        // Other programs may fill most of a laptop's disk. A share of the whole device could then stop every restore.
+        let usable = self.used_bytes.saturating_add(self.free_bytes);
+        self.free_bytes.saturating_sub(reserve + usable / 100 * KEPT_FREE_PERCENT)
     }
 
     /// Returns how full the device is, in percent.

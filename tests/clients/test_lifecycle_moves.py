@@ -136,7 +136,7 @@ def test_downloads_from_a_tier_leave_a_tenth_of_the_disks_free(remote, bucket_na
         total, _, free = shutil.disk_usage(device.path)
         with filler.open("wb") as file:
             # The disk's own reserve takes 16 %.
-            os.posix_fallocate(file.fileno(), 0, free - total * 20 // 100)
+            os.posix_fallocate(file.fileno(), 0, free - total * 17 // 100)
         # After a start, no older report of the free space is left.
         server.stop()
         server.start()
