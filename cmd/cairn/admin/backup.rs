@@ -171,6 +171,9 @@ pub(super) fn finish(client: &SignedClient, output: OutputFormat, matches: &ArgM
         eprintln!("the restore is finished: data that no object uses is deleted from now on");
     } else {
         eprintln!("no restore is under way, so there is nothing to finish");
+        if reclaims {
+            eprintln!("nothing was taken over: `cairn admin status` names each contest with its own command");
+        }
     }
     if reclaims { outlook.reclaim_after_the_end(client) } else { Ok(()) }
 }

@@ -84,7 +84,8 @@ impl Outlook {
         for Finding { partner, detail, command } in &self.contested {
             paragraphs.push(format!(
                 "{} has seen a newer state of this cluster, so changes there wait for a takeover.\n{detail}\
-                 Unless this cluster is a copy, run `finish-restore --reclaim`, or later `{command}`.\n",
+                 Unless this cluster is a copy, end the restore with `finish-restore --reclaim`. Once the restore is \
+                 finished, run `{command}` instead.\n",
                 partner.words()
             ));
         }

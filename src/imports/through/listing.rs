@@ -25,7 +25,9 @@ impl Overlay {
         let covered = self.covered().await;
         let relative = request.prefix.get(self.migration.prefix.len()..).unwrap_or_default();
         let is_covered = covered.as_ref().is_some_and(|covered| covered.prefix(relative));
-        if request.max == 0 || is_covered || source_prefix(&self.migration, &request.prefix).is_none() {
+        let needs_source = request.max > 0 && !is_covered && source_prefix(&self.migration, &request.prefix).is_some();
+        // After a complete pass, the listing lacks only recent changes, like that of every restored bucket.
+        if !needs_source || self.migration.is_suspended() && self.control().await?.complete_pass > 0 {
             return Ok(self.objects().list_objects(&self.bucket.view(), request).await?);
         }
         let deadline = self.clock().now() + LISTING_TIME_MAX;

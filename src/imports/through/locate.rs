@@ -69,6 +69,9 @@ impl Overlay {
             return self.locate_here(lookup).await;
         }
         if let Located::Here(copy) = &stored {
+            if self.migration.is_suspended() {
+                return Ok(stored);
+            }
             let (row, listed) = (copy.version(), listed_as(copy.version()));
             let version_id = lookup.version_id.as_ref().map(|_| listed.id.as_str());
             let name = ObjectName { key: &source_key, version_id };

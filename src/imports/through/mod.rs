@@ -5,7 +5,8 @@
 //!
 //! # Invariants
 //! An outage never looks like a missing key or a short listing. Every call asks the shard before the source, so an
-//! outdated configuration of the bucket is noticed first.
+//! outdated configuration of the bucket is noticed first. A suspended migration never asks its source: its copies count
+//! as current, and every other unclaimed key is unknown.
 
 mod body;
 mod change;
@@ -27,6 +28,7 @@ use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_catalog::rows::MigrationId;
 use cairn_model::Model;
 use cairn_model::buckets::{Bucket, Migration, Phase};
+use cairn_objects::limits::CATALOG_CALL_MAX;
 use cairn_objects::{ObjectError, Objects, OpenVersion, ReadRequest};
 use cairn_runtime::{Clock, Instant};
 use cairn_sources::{Mirrors, OpenSource, Rates, Source, SourceAddress, SourceError};
@@ -42,8 +44,10 @@ use self::mirror::Mirroring;
 pub use self::read::{Lookup, Purpose};
 use self::removals::Removals;
 use crate::limits::{FAILURE_LOG_PAUSE, LOOKS_MAX, OPEN_SOURCES_MAX};
-use crate::progress::{Coverage, Covered};
+use crate::progress::{Control, Coverage, Covered, Places};
 use crate::{ImportError, Importer};
+
+const SUSPENDED: &str = "the migration is suspended: run `cairn migrate resume` or `cairn migrate cancel`";
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ThroughError {
@@ -214,6 +218,9 @@ impl Overlay {
         if self.asker == Asker::Cairn {
             return Err(SourceError::Unavailable("the request of another Cairn is not passed on".to_owned()));
         }
+        if self.migration.is_suspended() {
+            return Err(SourceError::Unavailable(SUSPENDED.to_owned()));
+        }
         let source = match &self.mirror {
             Some(mirror) => mirror.origin.source.clone(),
             None => self.link.source.clone()?,
@@ -230,6 +237,14 @@ impl Overlay {
     async fn importer(&self, urgency: Urgency) -> Result<Importer, ImportError> {
         Importer::new(&self.shared.model, Arc::clone(&self.bucket), Arc::clone(&self.migration), self.source(urgency)?)
             .await
+    }
+
+    /// Reads the stored progress of this migration.
+    async fn control(&self) -> Result<Control, ObjectError> {
+        let places = Places::read(&self.shared.model, self.bucket.id, self.clock().now() + CATALOG_CALL_MAX).await?;
+        let is_own =
+            |stored: &Control| (stored.migration, stored.started) == (self.migration.id, self.migration.started);
+        Ok(places.control().filter(is_own).unwrap_or_default())
     }
 
     /// Returns the keys that the last pass has covered, if that pass has begun.

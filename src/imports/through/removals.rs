@@ -10,7 +10,7 @@ use cairn_runtime::boxed;
 
 use super::{Overlay, ThroughError};
 use crate::limits::{GATEWAY_REMOVALS_MAX, GATEWAY_REMOVALS_PERCENT_MAX};
-use crate::progress::{Control, Places};
+use crate::progress::Control;
 use crate::{Importer, KeySides};
 
 /// Counts the keys from which this gateway has removed copies since the end of a pass.
@@ -31,8 +31,7 @@ impl Overlay {
             NoPermit::Doubt(_) => ThroughError::RemovalHeld,
             NoPermit::Unknown(error) => ObjectError::from(error).into(),
         })?;
-        let places = Places::read(&self.shared.model, self.bucket.id, deadline).await;
-        self.count_removal(&places.map_err(ObjectError::from)?)?;
+        self.count_removal(&self.control().await?)?;
         if importer.remove(&permit, sides).await? == 0 {
             let mut removals = self.link.removals.lock();
             removals.keys = removals.keys.saturating_sub(1);
@@ -40,10 +39,7 @@ impl Overlay {
         Ok(())
     }
 
-    fn count_removal(&self, places: &Places) -> Result<(), ThroughError> {
-        let is_own =
-            |stored: &Control| (stored.migration, stored.started) == (self.migration.id, self.migration.started);
-        let control = places.control().filter(is_own).unwrap_or_default();
+    fn count_removal(&self, control: &Control) -> Result<(), ThroughError> {
         let keys_max = GATEWAY_REMOVALS_MAX.max(control.findings.present * GATEWAY_REMOVALS_PERCENT_MAX / 100);
         let mut removals = self.link.removals.lock();
         if removals.complete_pass != control.complete_pass {

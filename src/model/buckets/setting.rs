@@ -172,7 +172,7 @@ fn step_of_source(bucket: &Bucket) -> Option<String> {
         ),
         (Some(migration), _) if migration.ending.is_some() => format!("detaches {}", migration.source),
         (Some(migration), _) => {
-            format!("follows {}: the migration copies new versions, and removes those that are gone", migration.source)
+            format!("follows {}: the migration copies new versions, and DELETES those that are gone", migration.source)
         }
         (None, Some(origin)) => format!("fetches missing keys from the origin {}", origin.source),
         (None, None) => "does nothing, because its document cannot be read".to_owned(),

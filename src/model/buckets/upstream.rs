@@ -76,9 +76,9 @@ record! {
 }
 
 impl Migration {
-    /// Returns whether versions may be imported now.
+    /// Returns whether the phase lets versions be imported.
     pub fn is_active(&self) -> bool {
-        matches!(self.phase, Phase::Running | Phase::Finishing) && !self.is_suspended()
+        matches!(self.phase, Phase::Running | Phase::Finishing)
     }
 
     /// Returns whether the migration waits for `resume` or `cancel` after a restore. Nothing calls the source

@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from harness.accounts import admin_cli
+from harness.errors import refused
 from harness.fault_proxy import is_write
 from harness.foreign_stores import new_bucket
 from harness.lifecycle import keys_of, rule, set_rules
@@ -122,6 +123,30 @@ def test_nothing_is_written_back_until_the_migration_is_resumed(own_cairn, minio
     wait_until(lambda: keys_of(minio.s3(), bucket) == KEYS[1:], "the delete is written back")
 
 
+def test_a_suspended_migration_calls_no_uncopied_key_missing(own_cairn, minio, proxy, tmp_path):
+    own_cairn.start().admin.command("job", "pause", "migrate")
+    Migrate(own_cairn).start(proxy, bucket := filled(minio, KEYS[:2]), "--write-back")
+    copied, uncopied = ({"Bucket": bucket, "Key": key} for key in KEYS[:2])
+    own_cairn.s3().get_object(**copied)["Body"].read()
+    own_cairn.admin.command("metadata", "backup", tmp_path / "backup")
+    restore(own_cairn, tmp_path / "backup")
+    proxy.requests.clear()
+    s3 = own_cairn.s3()
+    with refused(503, "ServiceUnavailable"):
+        s3.put_object(**uncopied, Body=b"new", IfNoneMatch="*")
+    with refused(503, "ServiceUnavailable"):
+        s3.get_object(**uncopied)
+    with refused(503, "ServiceUnavailable"):
+        s3.list_objects_v2(Bucket=bucket)
+
+    s3.put_object(**copied, Body=b"new", IfMatch=s3.head_object(**copied)["ETag"])
+    s3.put_object(**uncopied, Body=b"new")
+    s3.delete_object(**uncopied)
+    with refused(404, "NoSuchKey"):
+        s3.get_object(**uncopied)
+    assert proxy.seen() == []
+
+
 def test_a_rehearsal_follows_the_source_and_never_changes_it(own_cairn, minio, proxy, tmp_path):
     migration = Migrate(own_cairn.start()).start(proxy, bucket := filled(minio, KEYS), "--write-back")
     migration.wait_for(complete_pass=1)
@@ -165,3 +190,4 @@ def test_finish_restore_first_lists_each_standing_rule(own_cairn, proxy, tmp_pat
     assert all(action in said for action in actions.values())
     assert said.split()[-3:] == ["lost", "objects", "0"]
     assert admin.call("metadata", "finish-restore")["standing_rules"] == []
+    assert b"nothing was taken over" in own_cairn.admin.command("metadata", "finish-restore", "--reclaim").stderr
