@@ -2,7 +2,8 @@
 //! (`docs/internals/formats/backup.md`).
 //!
 //! A copy of a cluster inherits its list, but draws other random numbers. So a record with a mark that the list lacks
-//! comes from another cluster.
+//! comes from another cluster, unless its counter is outdated: backup drives may take turns at one path. If an older
+//! cluster wrote such a record, that cluster finds the next mark, and contests the place.
 
 use cairn_types::NodeId;
 use cairn_types::record::record;
@@ -75,11 +76,12 @@ impl OwnerRecord {
 impl BackupList {
     pub(super) fn standing(&self, place: &str, found: Option<OwnerRecord>) -> Standing {
         let Some(found) = found.filter(|found| !self.has_overruled(*found)) else { return Standing::Own };
+        let highest = self.highest_counter(place);
         if found.contested {
             Standing::Contested
-        } else if self.claims.iter().any(|claim| claim.marks.contains(&found.mark())) {
+        } else if found.counter < highest || self.claims.iter().any(|claim| claim.marks.contains(&found.mark())) {
             Standing::Own
-        } else if found.taken_over_at > self.highest_counter(place) {
+        } else if found.taken_over_at > highest {
             Standing::TakenOver
         } else {
             Standing::Foreign
@@ -151,6 +153,19 @@ mod tests {
         let first = list.raise(PLACE, NODE, None, 1);
         (2..20).fold(None, |found, random| Some(list.raise(PLACE, NodeId(2), found, random)));
         assert_eq!(list.standing(PLACE, Some(first)), Standing::Own);
+    }
+
+    #[test]
+    fn a_drive_that_returns_raises_no_alarm_but_an_older_copy_stops() {
+        let mut list = BackupList::default();
+        let on_first_drive = list.raise(PLACE, NODE, None, 1);
+        let mut copy = list.clone();
+        (2..20).fold(None, |found, random| Some(list.raise(PLACE, NODE, found, random)));
+        assert_eq!(list.standing(PLACE, Some(on_first_drive)), Standing::Own);
+
+        let of_copy = copy.raise(PLACE, NODE, Some(on_first_drive), 20);
+        let next = list.raise(PLACE, NODE, Some(of_copy), 21);
+        assert_eq!(copy.standing(PLACE, Some(next)), Standing::Foreign);
     }
 
     #[test]
