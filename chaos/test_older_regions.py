@@ -321,3 +321,107 @@ def test_finish_restore_offers_the_link_and_takes_it_over_with_its_flag(own_regi
     assert (offer["kind"], offer["name"]) == ("region", "west") and leaked.access_key in offer["detail"]
     wait_until(lambda: not works(leaked, east), "east refuses the key too")
     wait_until(lambda: not contests(east) and not contests(west), "both regions are content")
+
+
+def is_refused(keys, store):
+    return status_of(keys.client(store).list_buckets) == 403
+
+
+def user_of(account):
+    user = account.user()
+    account.policy(ALLOW_ALL, user)
+    return user
+
+
+def test_a_reclaim_keeps_the_revocations_that_were_made_after_the_restore(own_regions):
+    east, west = own_regions.link().east, own_regions.west
+    shop = admin_cli(east).account("shop")
+    deleted, disabled = user_of(shop), user_of(shop)
+    carry_shop(own_regions)
+    wait_until(lambda: works(deleted, west) and works(disabled, west), "west has the keys")
+    runbook(east, "Take a backup")
+    later = user_of(shop)
+    wait_until(lambda: works(later, west), "west has the later key")
+    go_back(east)
+    administer(east, "key", "delete", deleted.access_key)
+    administer(east, "key", "disable", disabled.access_key)
+
+    effects = reclaim(east)
+    revoked = [f"access key '{keys.access_key}' (account 'shop')" for keys in (deleted, disabled)]
+    assert sorted(effects["overwritten"]) == sorted(revoked) and not set(revoked) & set(effects["taken_back"])
+    finish(east)
+    for store in (east, west):
+        wait_until(lambda store=store: works(later, store), "the later key works")
+        wait_until(lambda store=store: is_refused(deleted, store) and is_refused(disabled, store), "both are refused")
+
+
+def test_an_older_region_gets_no_handover_and_keeps_its_changes_after_a_takeover(own_regions):
+    east, west = own_regions.link().east, own_regions.west
+    shop = admin_cli(east).account("shop")
+    carry_shop(own_regions)
+    own_regions.replicate("photos", "--two-way")
+
+    def deliver_from_west(key):
+        west.s3().put_object(**PHOTOS, Key=key, Body=b"x")
+        wait_for_object(east.s3(), **PHOTOS, Key=key)
+
+    deliver_from_west("before")
+    runbook(west, "Take a backup")
+    # A process raises the counter before its first delivery.
+    west.stop()
+    west.start()
+    deliver_from_west("after")
+    leaked = user_of(shop)
+    go_back(west)
+    wait_until(lambda: contests(west) and works(leaked, west), "west is older, and follows its home")
+    finish(west)
+    refused = admin_cli(east).run("region", "handover", "west")
+    assert refused.returncode and "region reclaim" in refused.stderr.decode()
+
+    east.kill()
+    administer(west, "region", "takeover", "east")
+    administer(west, "key", "delete", leaked.access_key)
+    east.start()
+    wait_until(lambda: administer(east, "region", "homes", "west")["accounts"][0]["region"], "east knows the new home")
+    effects = administer(west, "region", "reclaim", "east", "--yes")
+    assert not effects["taken_back"] and leaked.access_key in effects["overwritten"][0]
+    wait_until(lambda: is_refused(leaked, east), "east follows the new home")
+    assert is_refused(leaked, west)
+
+
+def test_a_reclaim_finds_the_changes_that_a_copy_has_delivered(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east, regions.west
+    regions.replicate("photos", "--two-way", "--deletes")
+    version = east.s3().put_object(**PHOTOS, Key="kept", Body=b"real")["VersionId"]
+    regions.wait_in_step("photos")
+    east.stop()
+    with copy_of(east, "copy") as copy:
+        copy.start().s3().delete_object(**PHOTOS, Key="kept", VersionId=version)
+        wait_until(lambda: not versions_of(west, "photos"), "the copy has deleted the replica")
+    east.start()
+    wait_until(lambda: contests(east), "east reports the contest")
+    route = regions.route("photos")
+    assert route["state"] != "in-step" and "region reclaim west" in route["reason"]
+    reclaim(east)
+    wait_until(lambda: regions.route("photos")["state"] == "differs", "east has compared the buckets")
+    wait_until(lambda: regions.route("photos", west)["state"] == "in-step", "west has compared them too")
+    assert east.s3().get_object(**PHOTOS, Key="kept")["Body"].read() == b"real"
+
+
+def test_a_region_whose_disks_were_rolled_back_gets_its_replicas_again(own_regions):
+    regions = own_regions.link()
+    east, west = regions.east, regions.west
+    regions.replicate("photos", "--two-way")
+    regions.wait_in_step("photos")
+    west.stop()
+    with copy_of(west, "snapshot") as snapshot:
+        west.start().s3().put_object(**PHOTOS, Key="from-west", Body=b"x")
+        east.s3().put_object(**PHOTOS, Key="from-east", Body=b"x")
+        regions.wait_in_step("photos")
+        west.stop()
+        shutil.rmtree(west.disks()[0])
+        shutil.copytree(snapshot.disks()[0], west.disks()[0])
+    west.start()
+    assert administer(west, "region", "reclaim", "east", "--yes")["is_older"]
+    wait_for_object(west.s3(), **PHOTOS, Key="from-east")

@@ -28,7 +28,7 @@ use crate::site::LocalSite;
 const OWN_PREFIX: &str = "stamps/";
 const SEEN_PREFIX: &str = "seen-stamps/";
 
-/// Exceeds every epoch of replicators. An epoch is about a time in milliseconds, and this one lies after the year 10000.
+/// Exceeds every epoch of replicators, which is about a time in milliseconds. This time lies after the year 10000.
 const EPOCHS_PER_RECLAIM: u64 = 1 << 48;
 
 record! {
@@ -47,6 +47,8 @@ record! {
         1 => pub stamps: Vec<Stamp>,
         /// The term of the last move that this region knew when it made the newest stamp.
         2 => pub term: u64,
+        /// The counter of this region's last reclaim.
+        3 => pub reclaimed: u64,
     }
 }
 
@@ -129,6 +131,7 @@ impl OwnStamps {
     fn leap_over(&mut self, seen: Stamp, tag: u64) {
         let counter = self.newest().counter.max(seen.counter).saturating_add(RECLAIM_LEAP);
         self.stamps = vec![Stamp { counter, tag }];
+        self.reclaimed = counter;
     }
 }
 
@@ -211,6 +214,18 @@ impl LocalSite {
     #[boxed]
     pub(crate) async fn seen_stamps(&self, region: ClusterId) -> Result<SeenStamps, MetadataError> {
         Ok(self.read_document(&format!("{SEEN_PREFIX}{region}")).await?.0)
+    }
+
+    /// Returns when this cluster made its newest stamp for `region`.
+    pub(crate) async fn last_stamped(&self, region: ClusterId) -> Result<Option<UnixMillis>, MetadataError> {
+        let name = format!("{OWN_PREFIX}{region}");
+        Ok(self.objects.metadata().region_document(&name, self.deadline()).await?.map(|row| row.modified))
+    }
+
+    /// Returns a number that is 0 until either region reclaims the link, and changes with each reclaim.
+    pub(crate) async fn reclaim_mark(&self, region: ClusterId) -> Result<u64, MetadataError> {
+        let theirs = self.seen_stamps(region).await?.floor.saturating_sub(1);
+        Ok(theirs.wrapping_add(self.own_stamps(region).await?.reclaimed))
     }
 
     /// Stores a new stamp. With `over`, the stamp is one for a reclaim. Needs [`Self::keeps_stamps`].

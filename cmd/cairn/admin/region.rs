@@ -116,6 +116,10 @@ pub(super) fn reclaim_effects(plan: &LinkReclaim) -> String {
         lines
             .push(format!("Region '{region}' has newer accounts. Its version replaces ours, also a change made here:"));
         lines.extend(plan.taken_back.iter().map(|part| format!("  {part}")));
+        lines.push(format!(
+            "If a copy of this cluster has made these changes, run `cairn admin region reclaim {region} \
+             --keep-own-accounts` instead."
+        ));
     }
     if !plan.overwritten.is_empty() {
         lines.push(format!("Region '{region}' loses its version of these, and copies ours:"));

@@ -6,6 +6,7 @@ use cairn_metadata::{Doubt, Partner};
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_replication::regions::Region;
+use cairn_replication::site::LinkStanding;
 use cairn_runtime::boxed;
 use serde::{Deserialize, Serialize};
 
@@ -104,13 +105,12 @@ async fn plan(model: &Model, region: &Region, chosen: Option<Winner>) -> Result<
     // The last move says which accounts have their home here, and it can make the copies the newer side.
     let peer = PeerRegion::new(model, region.cluster);
     peer.exchange_moves().await?;
-    let newer = if sites.standing(region.cluster).await?.has_older_accounts { Winner::Copy } else { Winner::Home };
+    let LinkStanding { has_older_accounts, keys_known_until, .. } = sites.standing(region.cluster).await?;
+    let newer = if has_older_accounts { Winner::Copy { keys_known_until } } else { Winner::Home };
     let winner = chosen.unwrap_or(newer);
-    let differences = peer.differences_from_copies().await?;
-    match winner {
-        Winner::Copy => effects.taken_back = differences,
-        Winner::Home => effects.overwritten = differences,
-    }
+    let changes = peer.differences_from_copies(winner).await?;
+    effects.taken_back = changes.in_home;
+    effects.overwritten = changes.in_copy;
     Ok(Plan { effects, winner })
 }
 
@@ -121,7 +121,8 @@ async fn carry_out(model: &Model, region: &Region, plan: Plan) -> Result<LinkRec
     }
     let peer = PeerRegion::new(model, region.cluster);
     if peer.own_format().await? < DOUBTS_FORMAT {
-        let text = "this cluster has an older format than the region has seen: run `cairn cluster upgrade finish`";
+        let text = "this cluster has an older format than the region has seen: run `cairn cluster upgrade finish`, or \
+                    start a single server with `--finish-upgrade-after 0s`";
         return Err(AdminError::NeedsUpgrade(text.to_owned()));
     }
     // The accounts come first. From the reclaim on, the region copies them.

@@ -216,6 +216,13 @@ impl PeerRegion {
         mirror.apply().await
     }
 
+    /// Fails if the other region has an older state than one that this region has seen.
+    pub(crate) async fn require_newest_peer(&self) -> Result<(), HomeError> {
+        let text = "an older state of the other region answers, and this cluster takes no changes from it: run `cairn \
+                    admin region reclaim` there";
+        self.ask_for_trusted_digests().await?.map(drop).ok_or_else(|| HomeError::Refused(text.to_owned()))
+    }
+
     /// Returns `None` if an older state of the other region has answered.
     async fn ask_for_trusted_digests(&self) -> Result<Option<AccountDigests>, HomeError> {
         let seen = self.model.replication().sites.seen_stamps(self.cluster).await?.newest;
@@ -272,7 +279,8 @@ impl PeerRegion {
         match sites.permit_answer(self.cluster).await {
             Err(SiteError::Waits(_)) if Bug::OlderHomeFollowed.is_planted() => {}
             Err(SiteError::Waits(_)) => return Ok(empty),
-            permit => drop(permit?),
+            Err(error) => return Err(error.into()),
+            Ok(_) => {}
         }
         let homes = self.homes().await?;
         let accounts = homes.accounts_of(self.ends().here);

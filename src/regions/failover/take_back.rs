@@ -3,16 +3,16 @@
 //! This is the copying of `accounts` in the other direction. It runs only on an administrator's order, because the home
 //! then trusts the other region with its accounts.
 
-use cairn_catalog::rows::BucketAddress;
+use cairn_catalog::rows::{AccessKeyState, BucketAddress};
 use cairn_model::failover::was_deleted;
 use cairn_replication::homes::{self, Homes};
-use cairn_types::CanonicalId;
 use cairn_types::record::record;
+use cairn_types::{CanonicalId, UnixMillis};
 
 use super::calls::{HomeCall, NewAccount};
 use super::configuration::BucketImage;
 use super::image::{Image, Side};
-use super::mirror::{Mirror, check_account};
+use super::mirror::{AccountPart, Mirror, check_account};
 use super::{HomeError, PeerRegion};
 use crate::limits::{CARRIED_ACCOUNTS_MAX, TAKE_BACK_ATTEMPTS_MAX};
 
@@ -27,7 +27,17 @@ record! {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Winner {
     Home,
-    Copy,
+    /// The home's revocations stay too. If the home lacks a key from before `keys_known_until`, it has deleted the key.
+    Copy {
+        keys_known_until: UnixMillis,
+    },
+}
+
+/// The parts of accounts that a reclaim changes, in words for an administrator.
+#[derive(Default)]
+pub(crate) struct Changes {
+    pub(crate) in_home: Vec<String>,
+    pub(crate) in_copy: Vec<String>,
 }
 
 impl PeerRegion {
@@ -50,13 +60,16 @@ impl PeerRegion {
     }
 
     /// Names each part in which the accounts of this home differ from their copies. Changes no account.
-    pub(crate) async fn differences_from_copies(&self) -> Result<Vec<String>, HomeError> {
+    pub(crate) async fn differences_from_copies(&self, winner: Winner) -> Result<Changes, HomeError> {
         let homes = self.homes().await?;
-        let mut lines = Vec::new();
+        let mut changes = Changes::default();
         for id in self.copied_accounts(&homes).await? {
-            let copy = self.ask_for_copy(&id).await?;
+            let mut copy = self.ask_for_copy(&id).await?;
             let own_name = self.account_name(&id).await?;
             let Some(name) = own_name.clone().or_else(|| Some(copy.account.as_ref()?.name.clone())) else { continue };
+            let line = |part: &AccountPart| format!("{part} (account '{name}')").replace(char::is_control, " ");
+            changes.in_copy.extend(self.keep_revocations(&id, &mut copy, winner).await?.iter().map(line));
+            let lines = if winner == Winner::Home { &mut changes.in_copy } else { &mut changes.in_home };
             if own_name.is_none() {
                 lines.push(format!("account '{name}', which exists only in the other region"));
                 continue;
@@ -64,22 +77,47 @@ impl PeerRegion {
             if homes.home_of(&id).is_none() {
                 lines.push(format!("account '{name}', which only the other region knows as carried"));
             }
-            let items = self.mirror_of_copy(&id, copy).await?.items();
-            lines.extend(items.iter().map(|item| format!("{item} (account '{name}')").replace(char::is_control, " ")));
+            lines.extend(self.mirror_of_copy(&id, copy).await?.items().iter().map(line));
         }
-        Ok(lines)
+        Ok(changes)
+    }
+
+    /// Deletes or disables each key in the image `copy` that this home has deleted or disabled. Returns these keys.
+    async fn keep_revocations(
+        &self,
+        id: &CanonicalId,
+        copy: &mut Image,
+        winner: Winner,
+    ) -> Result<Vec<AccountPart>, HomeError> {
+        let Winner::Copy { keys_known_until } = winner else { return Ok(Vec::new()) };
+        let own = self.read_account(id, Side::Original).await?.image;
+        let mut revoked = Vec::new();
+        copy.keys.retain(|name, key| match own.keys.get(name) {
+            None if key.row.created < keys_known_until => {
+                revoked.push(AccountPart::RevokedKey(name.clone()));
+                false
+            }
+            Some(own) if own.row.state != AccessKeyState::Active && key.row.state == AccessKeyState::Active => {
+                revoked.push(AccountPart::RevokedKey(name.clone()));
+                key.row.state = own.row.state;
+                true
+            }
+            Some(_) | None => true,
+        });
+        Ok(revoked)
     }
 
     /// Carries the accounts again that only the other region knows as carried. If the copies win, gives the accounts
     /// here the state of their copies.
     pub(crate) async fn rejoin_copies(&self, winner: Winner) -> Result<(), HomeError> {
         for id in self.copied_accounts(&self.homes().await?).await? {
-            let copy = self.ask_for_copy(&id).await?;
+            let mut copy = self.ask_for_copy(&id).await?;
             let exists = self.account_name(&id).await?.is_some();
             if !exists && copy.account.is_none() {
                 continue;
             }
-            if winner == Winner::Copy {
+            if winner != Winner::Home {
+                self.keep_revocations(&id, &mut copy, winner).await?;
                 if let Some(row) = copy.account.clone().filter(|_| !exists) {
                     let new = NewAccount { id: id.clone(), row, ..NewAccount::default() };
                     self.create_account(new, self.ends().here).await?;

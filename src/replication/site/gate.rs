@@ -13,8 +13,8 @@ use std::sync::Arc;
 use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::{Doubt, Doubts, OutsidePermit, Partner};
 use cairn_runtime::{Instant, boxed};
-use cairn_types::ClusterId;
 use cairn_types::record::Record;
+use cairn_types::{ClusterId, UnixMillis};
 use parking_lot::Mutex;
 
 use super::calls::{SiteAnswer, SiteCall};
@@ -38,6 +38,8 @@ pub struct LinkStanding {
     pub is_older: bool,
     /// Whether the region's copies of the carried accounts have changes that this cluster has never had.
     pub has_older_accounts: bool,
+    /// This cluster has had every access key of its own accounts that was created before this time. 0 if unknown.
+    pub keys_known_until: UnixMillis,
     /// Whether a second cluster with this id has called the region recently. The next start here would find a contest.
     pub has_rival: bool,
 }
@@ -128,7 +130,7 @@ impl Sites {
 
     /// Fails with [`SiteError::Waits`] if the cluster knows of a doubt that stops deliveries to `destination`.
     #[boxed]
-    pub(crate) async fn require_no_doubt(&self, destination: &BucketAddress) -> Result<(), SiteError> {
+    pub async fn require_no_doubt(&self, destination: &BucketAddress) -> Result<(), SiteError> {
         let client = self.local.objects.metadata();
         if remote_of(destination).is_some() {
             client.permit_outside(&Partner::Remote, self.local.deadline()).await?;
@@ -234,12 +236,27 @@ impl Sites {
     pub async fn standing(&self, region: ClusterId) -> Result<LinkStanding, SiteError> {
         let answer = self.show(region, Purpose::Look, Stamp::default()).await?;
         let own = self.local.own_stamps(region).await?;
-        let homes = crate::homes::read(self.local.objects.metadata(), region, self.local.deadline()).await?;
+        let client = self.local.objects.metadata();
+        let deadline = self.local.deadline();
+        let last_move = crate::homes::read(client, region, deadline).await?.last_move;
+        let cluster = client.cluster_row(deadline).await?.unwrap_or_default();
+        let partner = self.partner(region).await?;
         let is_older = !own.includes(answer.newest);
+        // The contest shows that the link was up after the loss, so the copies here had caught up before the takeover.
+        // A term is the time of its move.
+        let contest = cluster.contests.iter().find(|contest| Partner::of(contest) == partner);
+        let has_taken_over_since = last_move.is_takeover
+            && last_move.to == self.local.cluster
+            && contest.is_some_and(|contest| contest.since.0 < last_move.term);
         // After a move that these stamps have missed, the region may have changed the accounts as their home.
-        let has_missed_move = is_older && homes.last_move.term > own.term;
-        let has_older_accounts = has_missed_move || !own.includes(answer.accounts);
-        Ok(LinkStanding { is_older, has_older_accounts, has_rival: answer.rival.is_some() })
+        let has_new_move = is_older && last_move.term > own.term;
+        let has_older_accounts = (has_new_move && !has_taken_over_since) || !own.includes(answer.accounts);
+        // An older cluster makes no stamps, so its last stamp is from before the changes that it has lost. The time of
+        // a recovery is less sure, because it can come from another shard.
+        let had_all = self.local.last_stamped(region).await?.or(cluster.restore.map(|restore| restore.backup_taken));
+        let had_all = had_all.filter(|time| !has_new_move && *time <= self.local.context.clock.wall());
+        let keys_known_until = had_all.unwrap_or_default();
+        Ok(LinkStanding { is_older, has_older_accounts, keys_known_until, has_rival: answer.rival.is_some() })
     }
 
     /// Makes this cluster the one that `region` follows, and ends the contest. Can be repeated. Needs format 3.

@@ -42,12 +42,12 @@ impl LocalSite {
         body: &mut LinkBody,
     ) -> Result<(SiteAnswer, LinkBody), SiteError> {
         let answer = match call {
-            SiteCall::RecoveryMark => self.recovery_mark().await?,
+            SiteCall::RecoveryMark => self.recovery_mark(origin).await?,
             SiteCall::Announce(backlog) => {
                 if let Origin::Cluster(from) = origin {
                     self.store_announcement(from, backlog, body).await?;
                 }
-                self.recovery_mark().await?
+                self.recovery_mark(origin).await?
             }
             SiteCall::Describe(address) => self.describe(origin, &address).await?,
             SiteCall::Stamp(call) => match origin {
@@ -105,8 +105,15 @@ impl LocalSite {
         Ok((answer, empty_body()))
     }
 
-    async fn recovery_mark(&self) -> Result<SiteAnswer, SiteError> {
-        Ok(SiteAnswer::RecoveryMark(self.objects.metadata().recovery_mark(self.deadline()).await?))
+    /// For a region, a reclaim of the link counts as a recovery, so that the region compares its buckets. A copy may
+    /// have changed replicas or received deliveries, and a snapshot of the disks lacks replicas.
+    async fn recovery_mark(&self, origin: Origin) -> Result<SiteAnswer, SiteError> {
+        let mark = self.objects.metadata().recovery_mark(self.deadline()).await?;
+        let reclaims = match origin {
+            Origin::Cluster(region) if region != self.cluster => self.reclaim_mark(region).await?,
+            Origin::Cluster(_) | Origin::Restore => 0,
+        };
+        Ok(SiteAnswer::RecoveryMark(mark.wrapping_add(reclaims)))
     }
 
     async fn describe(&self, origin: Origin, address: &BucketAddress) -> Result<SiteAnswer, SiteError> {

@@ -110,6 +110,7 @@ impl Failover<'_> {
             |error| AdminError::Refused(format!("{error}. Nothing was handed over: writes go on as before"));
         let term = self.peer.exchange_moves().await.map_err(|error| unchanged(AdminError::from(error)))?.last_move.term;
         self.peer.require_permit().await.map_err(|error| unchanged(AdminError::from(error)))?;
+        self.peer.require_newest_peer().await.map_err(|error| unchanged(AdminError::from(error)))?;
         self.peer.settle_buckets().await?;
         let holdings = self.holdings(self.here()).await?;
         for pair in &holdings.pairs {

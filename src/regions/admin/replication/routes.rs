@@ -12,7 +12,7 @@ use cairn_replication::limits::DESTINATION_WAIT_MAX;
 use cairn_replication::remote::{abort_unneeded_uploads, remote_of};
 use cairn_replication::rules::Rules;
 use cairn_replication::site::{LocalBucket, SiteError};
-use cairn_replication::status::route_status;
+use cairn_replication::status::{RouteState, route_status};
 use cairn_runtime::boxed;
 use cairn_types::{BucketId, ConfigVersion, VersionId, VersionOrder};
 
@@ -67,6 +67,13 @@ async fn routes_of(model: &Model, bucket: &LocalBucket) -> Result<RouteList, Adm
     let mut routes = Vec::new();
     for route in &bucket.routes {
         let mut status = route_status(model.replication(), bucket, route).await.map_err(AdminError::Catalog)?;
+        if matches!(status.state, RouteState::Comparing | RouteState::CatchingUp | RouteState::InStep)
+            && let Err(SiteError::Waits(doubt)) = model.replication().sites.require_no_doubt(&route.destination).await
+        {
+            // A comparison follows the end of a restore, and the reclaim of a link.
+            status.state = RouteState::Comparing;
+            status.reason = Some(format!("changes wait, because {doubt}"));
+        }
         let mut options = None;
         if route.remote().is_some() {
             options = options_of(&Rules::of_documents(&bucket.documents).unwrap_or_default(), &route.destination);
