@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cairn_admin_listener::FinishRestore;
 use cairn_catalog::rows::ReaderKind;
 use cairn_runtime::Context;
 use cairn_runtime::sim::seeds;
@@ -112,6 +113,9 @@ fn a_rule_gets_its_reader_back_after_a_recovery() {
         fixture.lose_reader(ReaderKind::Notification).await;
         fixture.recover_from_one_member().await;
         assert_eq!(status_of(fixture.s3.put(0, BUCKET, "key", body(1, 1)).await), 200);
+        sleep(15).await;
+        assert!(!webhook.lock().has_event_of("key"), "events wait for the end of the recovery");
+        fixture.cluster.admin(&FinishRestore {}).await.expect("the recovery can be finished");
         sleep(15).await;
         webhook.lock().check(&[("key".to_owned(), 1)].into());
     });
