@@ -1,4 +1,4 @@
-//! Operations on the doubt about a clock that has jumped ahead.
+//! Operations on the doubt about a clock that has jumped.
 
 use cairn_metadata::ClockDoubt;
 use cairn_model::admin::{AdminError, Administrator, Perform};
@@ -27,8 +27,9 @@ pub struct ClockState {
 pub struct ClockJump {
     /// The clock of that leader.
     pub time: String,
-    /// The time by which deletions and retentions go.
+    /// The time by which deletions and retentions go. If the clock has gone back: the date of new versions.
     pub trusted_time: String,
+    /// 0 if the clock has gone back.
     pub skipped_seconds: u64,
     /// For how much longer the leader must run before the doubt can end by itself.
     pub wait_seconds: u64,

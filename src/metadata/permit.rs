@@ -177,6 +177,28 @@ impl MetadataClient {
         Ok(self.trusted_time(&self.doubts(deadline).await?))
     }
 
+    /// Returns the time at which a default retention begins: this machine's clock, unless that is far behind the root
+    /// shard's expected time. Call [`Self::check_retention_start`] first.
+    pub fn retention_start(&self) -> UnixMillis {
+        self.expected_if_behind().unwrap_or_else(|| self.context().clock.wall())
+    }
+
+    /// Asks the root shard for its time, if this client has never done so or its clock seems to be behind.
+    #[boxed]
+    pub async fn check_retention_start(&self, deadline: Instant) -> Result<(), MetadataError> {
+        let has_read = self.recent_doubts().0.lock().is_some();
+        if has_read && self.expected_if_behind().is_none() { Ok(()) } else { self.doubts(deadline).await.map(drop) }
+    }
+
+    fn expected_if_behind(&self) -> Option<UnixMillis> {
+        let clock = &self.context().clock;
+        let recent = self.recent_doubts().0.lock();
+        let (read, doubts) = recent.as_ref()?;
+        let passed = (clock.now() - *read).as_millis() as u64;
+        let expected = UnixMillis(doubts.clock.as_ref()?.expected.0.saturating_add(passed));
+        ClockRow { expected, wall: clock.wall(), ..ClockRow::default() }.is_behind().then_some(expected)
+    }
+
     /// Judges this machine's clock by the root shard's, so a jump on either machine makes nothing due.
     fn trusted_time(&self, doubts: &Doubts) -> UnixMillis {
         let wall = self.context().clock.wall();

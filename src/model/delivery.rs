@@ -154,7 +154,7 @@ impl Deliverer {
         let mut meta = ObjectMeta { owner, class, encryption: encryption.map(|new| new.row), ..ObjectMeta::default() };
         meta.acl = acl;
         meta.headers.content_type = Some(request.content_type.into());
-        admit_version(&bucket, self.model.context().clock.wall(), &mut meta)?;
+        admit_version(&bucket, self.model.metadata().retention_start(), &mut meta)?;
         let mut view = bucket.view();
         let requester = Requester {
             operation: "PutObject".to_owned(),

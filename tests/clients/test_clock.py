@@ -1,4 +1,4 @@
-"""A clock that jumps ahead deletes nothing and ends no retention."""
+"""A clock that jumps deletes nothing and ends no retention."""
 
 import json
 import time
@@ -89,6 +89,31 @@ def test_a_jump_of_a_running_server_deletes_nothing_and_ends_when_the_clock_retu
     assert site.show("clock", "status")["jump"] is None
     site.s3.put_object(Bucket="locked", Key="after", Body=b"c")
     assert site.s3.head_object(Bucket="locked", Key="after")["LastModified"] <= site.clock.now() + timedelta(seconds=1)
+
+
+def test_writes_under_a_clock_that_is_far_behind_survive_its_return(site):
+    rule = {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 30}}
+    configuration = {"ObjectLockEnabled": "Enabled", "Rule": rule}
+    site.s3.put_object_lock_configuration(Bucket="locked", ObjectLockConfiguration=configuration)
+    site.clock.set_ahead(days=400)
+    site.admin("clock", "accept", "--yes")  # stores the time at once
+    site.server.kill()
+    site.clock.set_ahead(days=0)
+    site.server.start()
+    site.s3.put_object(Bucket="logs", Key="a", Body=b"b")
+    site.locked["VersionId"] = site.s3.put_object(Bucket="locked", Key="a", Body=b"b")["VersionId"]
+
+    site.clock.set_ahead(days=400)
+    assert site.walk()
+    site.assert_locked()
+
+    site.clock.set_ahead(days=0)
+    assert b"a clock has gone back" in site.admin("status").stdout
+    assert site.show("clock", "accept", "--yes")["jump"] is None
+    site.s3.put_object(Bucket="locked", Key="after", Body=b"c")
+    head = site.s3.head_object(Bucket="locked", Key="after")
+    assert head["LastModified"] <= site.clock.now()
+    assert head["ObjectLockRetainUntilDate"] <= site.clock.now() + timedelta(days=30)
 
 
 def test_the_deletion_of_a_kms_key_can_be_cancelled_after_a_jump_past_its_date(site):

@@ -1,4 +1,4 @@
-//! `cairn admin clock`: shows and ends the doubt about a clock that has jumped ahead.
+//! `cairn admin clock`: shows and ends the doubt about a clock that has jumped.
 
 use std::io::IsTerminal as _;
 
@@ -37,7 +37,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 fn text(state: &ClockState) -> String {
     let Some(jump) = &state.jump else { return fields(&[("time", &state.time), ("state", "trusted")]) };
     let hours = jump.skipped_seconds / 3_600;
-    let skipped = format!("{} days {} hours", hours / 24, hours % 24);
+    let skipped = match hours {
+        0 => "nothing: the clock has gone back".to_owned(),
+        _ => format!("{} days {} hours", hours / 24, hours % 24),
+    };
     let condition = if jump.needs_time_server { ", if the kernel calls the clock synchronised" } else { "" };
     let end = format!("after {} more hours of running{condition}", jump.wait_seconds.div_ceil(3_600));
     let shards: Vec<_> = jump.shards.iter().map(ToString::to_string).collect();

@@ -23,7 +23,7 @@ use crate::request::{CallFailure, Exchange, catalog_failed};
 
 /// Applies [`admit_version`] under the configuration that was last looked up.
 pub(crate) fn admit(bucket: &AuthorisedBucket, meta: &mut ObjectMeta) -> Result<(), S3Error> {
-    admit_version(bucket.configuration(), bucket.now(), meta)
+    admit_version(bucket.configuration(), bucket.objects().metadata().retention_start(), meta)
 }
 
 /// Works like [`admit`] for a version that inherits its metadata from an upload or from another version. Returns the

@@ -20,6 +20,7 @@ use crate::limits::{CLOCK_DOUBT_WAIT, CLOCK_JUMP_LARGE};
 pub struct ClockDoubt {
     pub shards: Vec<ShardId>,
     pub wall: UnixMillis,
+    /// The time that the clock would show without its jump. It lies after `wall` if the clock has gone back.
     pub trusted: UnixMillis,
     /// The rest of the day that the leader must run before the doubt can end by itself.
     pub wait: Duration,
@@ -49,11 +50,11 @@ impl MetadataClient {
         let mut failure = None;
         for (shard, answer) in shards.into_iter().zip(answers) {
             match answer {
-                Ok((_, row)) => doubted.extend(row.filter(|row| row.skipped().is_some()).map(|row| (shard, row))),
+                Ok((_, row)) => doubted.extend(row.filter(|row| row.jump().is_some()).map(|row| (shard, row))),
                 Err(error) => failure = Some(error),
             }
         }
-        let Some((_, largest)) = doubted.iter().max_by_key(|(_, row)| row.skipped()) else {
+        let Some((_, largest)) = doubted.iter().max_by_key(|(_, row)| row.jump()) else {
             return failure.map_or(Ok(None), Err);
         };
         Ok(Some(ClockDoubt {
@@ -61,12 +62,12 @@ impl MetadataClient {
             wall: largest.wall,
             trusted: largest.expected,
             wait: CLOCK_DOUBT_WAIT.saturating_sub(Duration::from_millis(largest.waited_millis)),
-            needs_time_server: largest.skipped() >= Some(CLOCK_JUMP_LARGE),
+            needs_time_server: largest.jump() >= Some(CLOCK_JUMP_LARGE),
         }))
     }
 
     /// Tells the shards in doubt that the clock of this process is right. Returns the doubt that remains: that of
-    /// leaders whose clocks are ahead of this one.
+    /// leaders whose clocks disagree with this one.
     #[boxed]
     pub async fn accept_clock(&self, deadline: Instant) -> Result<Option<ClockDoubt>, MetadataError> {
         let Some(doubt) = self.clock_doubt(deadline).await? else { return Ok(None) };
@@ -79,11 +80,13 @@ impl MetadataClient {
 
 impl Display for ClockDoubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "a clock has jumped ahead to {}, so deletion by date and the end of retentions go by {}: set the clock, \
-             or run `cairn admin clock accept` if it is right",
-            self.wall, self.trusted
-        )
+        let Self { wall, trusted, .. } = self;
+        if wall < trusted {
+            write!(f, "a clock has gone back to {wall}, so new versions get the date {trusted}")?;
+        } else {
+            write!(f, "a clock has jumped ahead to {wall}, ")?;
+            write!(f, "so deletion by date and the end of retentions go by {trusted}")?;
+        }
+        f.write_str(": set the clock, or run `cairn admin clock accept` if it is right")
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! The member carries an *expected* time forward with the boot clock, which nobody can set. A wall clock that is over
 //! an hour ahead of the expected time is in doubt, and the expected time is used instead. A wall clock that is behind
-//! deletes nothing early. The expected time does not follow it, so the clock's return is no jump.
+//! deletes nothing early. The expected time does not follow it, so the clock's return is no jump. A wall clock that is
+//! over a week behind is in doubt too, and the expected time dates new versions.
 
 use std::time::Duration;
 
@@ -96,6 +97,9 @@ impl ClockWatch {
             // A follower with a wrong clock comes here for every row, and so never ends its doubt by waiting.
             self.present = ClockRow { expected: row.expected, wall, ..ClockRow::default() };
             self.knows_downtime = false;
+        } else if self.present.is_behind() && row.expected.0.abs_diff(wall.0) <= CLOCK_JUMP_MS {
+            // An operator or another leader confirms this clock, so the expected time was wrong.
+            self.trust();
         } else {
             self.present.expected = self.present.expected.max(row.expected);
         }

@@ -65,8 +65,9 @@ impl MemberTime {
         let mut state = self.look();
         let present = state.watch.present().clone();
         let is_from_jump = state.proposed.0 > present.wall.max(present.expected).0.saturating_add(CLOCK_JUMP_MS);
-        state.proposed = if is_from_jump { present.wall } else { present.wall.max(state.proposed) };
-        let trusted = present.trusted(state.proposed);
+        let date = if present.is_behind() { present.expected } else { present.wall };
+        state.proposed = if is_from_jump { date } else { date.max(state.proposed) };
+        let trusted = if present.is_behind() { present.wall } else { present.trusted(state.proposed) };
         Stamp { proposed_at: state.proposed, trusted_at: (trusted < state.proposed).then_some(trusted) }
     }
 }
@@ -153,10 +154,10 @@ impl Shard {
 
 fn log_change(note: &NoteClock) {
     let ClockRow { wall, expected, .. } = &note.row;
-    match (note.replaces.as_ref().and_then(ClockRow::skipped), note.row.skipped()) {
+    match (note.replaces.as_ref().and_then(ClockRow::jump), note.row.jump()) {
         (None, Some(_)) => tracing::warn!(
-            %wall, trusted = %expected,
-            "the clock has jumped ahead, so deletion by date and the end of retentions wait; \
+            %wall, %expected,
+            "the clock has jumped, so deletion by date and the end of retentions wait; \
              set the clock, or run `cairn admin clock accept`"
         ),
         (Some(_), None) => tracing::info!(%wall, "the clock is trusted again"),

@@ -12,7 +12,7 @@ use http::header::RETRY_AFTER;
 
 use super::{Bucket, Unreadable};
 use crate::Model;
-use crate::limits::WRITER_RETRY_AFTER_SECONDS;
+use crate::limits::{CATALOG_WAIT_MAX, WRITER_RETRY_AFTER_SECONDS};
 use crate::other_regions::OtherRegions;
 
 /// Checks that the bucket accepts a new version with `meta`, and adds the default retention unless `meta` has an active
@@ -54,11 +54,15 @@ fn denied(message: &'static str) -> S3Error {
     S3Error::with_message(S3ErrorCode::AccessDenied, message)
 }
 
-/// Checks that this region takes client writes to `bucket`.
+/// Checks that this region takes client writes to `bucket`, and that the start of a default retention is known.
 ///
 /// # Errors
 /// `ServiceUnavailable` with the header `Retry-After`.
 pub async fn require_writable(model: &Model, regions: &dyn OtherRegions, bucket: &Bucket) -> Result<(), S3Error> {
+    if matches!(bucket.retention, Ok(Some(_))) {
+        let checked = model.metadata().check_retention_start(model.context().clock.now() + CATALOG_WAIT_MAX).await;
+        checked.map_err(|_| retry_later("The time at which the default retention begins cannot be checked."))?;
+    }
     let here = model.replication().cluster;
     // The destination of a one-way rule takes writes until its first failover, so such a partner needs no check.
     let is_binding = |partner: &&Partner| partner.is_exclusive || partner.writer.region == here;

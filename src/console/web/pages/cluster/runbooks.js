@@ -267,7 +267,7 @@ export const RUNBOOKS = {
     steps: ["Run `timedatectl` on the machine, and repair its time service."],
   },
   clock_jumped: {
-    title: "The clock has jumped ahead",
+    title: "The clock has jumped",
     short: "Clock jumped",
     manual: "doubts.md#When Cairn is in doubt",
     steps: ["Check the date on the machine, and correct it.", "If the date is right, run `cairn admin clock accept`."],
