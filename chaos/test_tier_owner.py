@@ -138,6 +138,34 @@ def test_a_copy_that_writes_first_is_stopped_by_the_idle_original(own_server, ti
     assert is_contested(server) and is_contested(copy)
 
 
+def test_the_idle_original_finds_a_copy_long_before_that_deletes_an_object(own_server, tier, snapshot):
+    server = start_with_tier(own_server, tier)
+    move(server, "cat")
+    assert server.stop() == 0
+    copy = snapshot(server.start()).start()
+    copy.s3().delete_object(Bucket="photos", Key="cat")
+    for side in (copy, server, copy):
+        run_jobs(side)
+    assert is_contested(server) and is_contested(copy)
+
+
+def test_a_copy_spares_the_new_objects_of_an_original_that_writes_no_record(own_server, tier, snapshot):
+    server = start_with_tier(own_server, tier)
+    copy = snapshot(server).start()
+    run_jobs(copy)
+    move(server, "cat")
+    assert server.stop() == 0
+    # The bucket then looks as if release 0.2.0 had moved the object.
+    remote = tier.s3()
+    for name in set(names_in(remote, "tier")) - set(names_on_tier(remote, "tier")):
+        remote.delete_object(Bucket="tier", Key=name)
+    run_jobs(copy)
+    assert is_contested(copy) and tier_info(copy, "cold")["unused"] == 0
+    copy.admin.command("tier", "reclaim", "cold", "--yes")
+    wait_for_counts(copy, "cold", unused=1)
+    assert not is_contested(copy)
+
+
 def test_kills_another_bucket_and_a_tier_that_is_added_again_raise_no_alarm(own_server, tier):
     server = start_with_tier(own_server, tier, "--keep-deleted", "0s")
     bodies = move(server, "before")

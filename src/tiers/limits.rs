@@ -19,6 +19,8 @@ pub(crate) const PROBE_AGE_MAX_MILLIS: u64 = 3_600_000;
 
 /// Time for which one raise of the owner record covers the moves and deletes of a process. A raise costs six calls.
 pub(crate) const OWNER_BATCH: Duration = Duration::from_secs(2);
+/// Longest time between two raises while unused objects wait on a tier.
+pub(crate) const GARBAGE_RAISE_PAUSE: Duration = Duration::from_secs(3_600);
 /// Listings in one raise. It takes two, and more after a crash or if other replicators raise at the same time.
 pub(crate) const OWNER_ROUNDS_MAX: usize = 10;
 /// Replaced stamps on a tier. If the server refuses to delete them, no further stamp is written.

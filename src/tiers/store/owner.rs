@@ -14,13 +14,13 @@ use cairn_metadata::{Doubt, MetadataError, OutsidePermit, Partner, Route};
 use cairn_remotes::CallError;
 use cairn_runtime::select::select;
 use cairn_runtime::{Instant, OnExit, boxed};
-use cairn_types::ShardId;
 use cairn_types::planted::Bug;
+use cairn_types::{ShardId, TierObjectId};
 
 use super::owner_record::{Entry, Ownership};
 use super::tier::Tier;
 use crate::error::TierError;
-use crate::limits::{OWNER_BATCH, OWNER_ROUNDS_MAX, REPLACED_STAMPS_MAX};
+use crate::limits::{GARBAGE_RAISE_PAUSE, OWNER_BATCH, OWNER_ROUNDS_MAX, REPLACED_STAMPS_MAX};
 
 /// Allows uploads to a tier and deletes there. Only the check of the owner record makes one.
 pub struct TierPermit(OutsidePermit);
@@ -134,13 +134,34 @@ impl Tier {
     }
 
     /// Looks for another cluster while this one has nothing to change. Also writes a stamp that the tier lacks.
-    pub(crate) async fn watch_owner(&self) -> Result<(), TierError> {
+    ///
+    /// Raises the counter while unused objects wait. Otherwise a copy would write its first stamp a moment before it
+    /// deletes them, and an idle original would learn of the copy too late.
+    pub(crate) async fn watch_owner(&self, has_garbage: bool) -> Result<(), TierError> {
         let look = self.look().await?;
         self.require_ours(&look).await?;
-        if look.lacks_own() {
+        let is_recent =
+            |raise: &Raise| matches!(raise.outcome, Outcome::Raised) && self.now() < raise.ended + GARBAGE_RAISE_PAUSE;
+        let has_raised = self.batch.last_raise.lock().await.as_ref().is_some_and(is_recent);
+        if look.lacks_own() || (has_garbage && !has_raised) {
             self.permit_deletes().await?;
         }
         Ok(())
+    }
+
+    /// Fails if only another cluster can have written the object `id`, which has no row in a shard that has lost no
+    /// command. This finds a cluster that writes no stamps, such as one of release 0.2.0.
+    ///
+    /// The row of an own object stays for `--keep-deleted`. An object from before the tier's present settings may have
+    /// had a shorter time. After a reclaim, the other cluster's objects are expected.
+    #[boxed]
+    pub(crate) async fn require_own_orphan(&self, id: TierObjectId) -> Result<(), TierError> {
+        let kept_until = id.created().0.saturating_add(self.row().keep_deleted_millis);
+        let is_new = self.known_since < id.created() && self.parts.context.clock.wall().0 < kept_until;
+        if !is_new || Bug::TierOwnerIgnored.is_planted() || self.own_stamp().await?.is_some_and(|own| own.term > 0) {
+            return Ok(());
+        }
+        self.store_contest(0, "the tier has a new object that this cluster did not write").await
     }
 
     /// Raises the counter once more, shortly after a move. Otherwise a snapshot from the middle of the last batch would
@@ -219,7 +240,7 @@ impl Tier {
                 return Ok(Outcome::Raised);
             } else if self.has_owner_format().await? {
                 if look.replaced().len() > REPLACED_STAMPS_MAX {
-                    self.delete_entries(permit, &look.replaced()).await?;
+                    self.delete_entries(permit, &look.replaced()).await.map_err(explain_kept_stamps)?;
                 }
                 self.draw(look.own, look.own.unwrap_or_default()).await?
             } else {
@@ -257,26 +278,31 @@ impl Tier {
         if ownership == Ownership::Ours {
             return Ok(());
         }
-        let metadata = &self.parts.metadata;
-        let partner = self.partner();
         let term = look.own.unwrap_or_default().term;
         // This also keeps a restored cluster quiet until `finish-restore`, and a rehearsal for good.
-        let permit = metadata.permit_contest_mark(&partner, self.parts.deadline()).await?;
+        let permit = self.parts.metadata.permit_contest_mark(&self.partner(), self.parts.deadline()).await?;
         if ownership == Ownership::UsedByAnother
             && let Err(error) = self.server()?.put_name(&permit, &self.entry_name(Entry::Mark(term))).await
         {
             tracing::warn!(%error, tier = self.row().name, "cannot mark the tier as contested; trying again in a minute");
         }
+        self.store_contest(term, &ownership.to_string()).await
+    }
+
+    /// Records a contest that was found in `term`. Always fails, because the caller's change has to wait.
+    async fn store_contest(&self, term: u64, evidence: &str) -> Result<(), TierError> {
+        let metadata = &self.parts.metadata;
+        let partner = self.partner();
+        // The gate refuses if the contest is known already.
+        self.permit_outside().await?;
         if !self.has_owner_format().await? {
             let doubt = Doubt::Contested(partner);
             return Err(self.unavailable(&format!("{doubt}, after `cairn cluster upgrade finish`")));
         }
-        // The gate refuses if the contest is known already.
-        self.permit_outside().await?;
-        metadata.contest(&partner, &ownership.to_string(), self.parts.deadline()).await?;
+        metadata.contest(&partner, evidence, self.parts.deadline()).await?;
         let doubt = Doubt::Contested(partner.clone());
         if self.own_stamp().await?.unwrap_or_default().term == term {
-            tracing::error!(evidence = %ownership, "{doubt}");
+            tracing::error!(evidence, "{doubt}");
         } else {
             // An operator has reclaimed the tier since the listing.
             metadata.end_contest(&partner, self.parts.deadline()).await?;
@@ -322,4 +348,14 @@ impl Tier {
     fn now(&self) -> Instant {
         self.parts.context.clock.now()
     }
+}
+
+fn explain_kept_stamps(mut error: TierError) -> TierError {
+    if let TierError::Unavailable { reason, .. } = &mut error {
+        *reason = format!(
+            "cannot delete the old values of the owner record, which in a versioned bucket needs \
+             s3:ListBucketVersions and s3:DeleteObjectVersion: {reason}"
+        );
+    }
+    error
 }

@@ -8,7 +8,7 @@ use cairn_encryption::WRAP_NONCE_BYTES;
 use cairn_http_client::HttpError;
 use cairn_remotes::CallError;
 use cairn_runtime::boxed;
-use cairn_types::TierObjectId;
+use cairn_types::{TierObjectId, UnixMillis};
 
 use super::bucket::Server;
 use super::gates::Gates;
@@ -27,6 +27,8 @@ pub struct Tier {
     pub(super) batch: Arc<Batch>,
     /// The beginning of all names, with the last slash.
     pub(super) folder: String,
+    /// The time since which this process has known the tier with these settings.
+    pub(super) known_since: UnixMillis,
     row: Arc<TierRow>,
     /// An error if the row is unusable. The other tiers still work then.
     server: Arc<Result<Server, String>>,
@@ -37,6 +39,7 @@ impl Tier {
         let server = Arc::new(parts.secret_of(&row).and_then(|secret| Server::new(&parts.context, &row, secret)));
         Self {
             folder: format!("{}/{}/", parts.cluster, row.name),
+            known_since: parts.context.clock.wall(),
             parts,
             gates,
             batch: Arc::default(),

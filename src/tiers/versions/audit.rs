@@ -247,7 +247,8 @@ impl Mover {
         // `tier remove` and a change of the endpoint rely on a closed tier getting no new rows.
         let is_closed = tier.row().state == TierState::Closed;
         let route = Route::Key(label.bucket, label.key.as_bytes());
-        if self.may_have_lost_commands(route).await?
+        let may_have_lost_commands = self.may_have_lost_commands(route).await?;
+        if may_have_lost_commands
             && let Some((key, version)) = self.find_described(&label, object.length).await?
             && !self.objects.is_readable(label.bucket, key, version.order).await?
         {
@@ -263,6 +264,9 @@ impl Mover {
             self.submit(route, AdoptTierObject { scope, order, switch, is_beginning, ..AdoptTierObject::default() })
                 .await?;
             return Ok(true);
+        }
+        if !may_have_lost_commands {
+            tier.require_own_orphan(id).await?;
         }
         if !is_closed {
             // Another cluster on the tier must be found before its objects count as garbage.

@@ -80,7 +80,9 @@ impl TierWork<'_> {
     pub(super) async fn reach(&self) -> Result<(), MoveError> {
         let tier = self.mover.store.get(self.tier).await?;
         tier.reach().await?;
-        Ok(tier.watch_owner().await?)
+        // A data shard that does not answer is no outage of the tier.
+        let counts = usage(self.mover.metadata(), self.tier, self.mover.deadline()).await;
+        Ok(tier.watch_owner(counts.is_ok_and(|counts| counts.garbage > 0)).await?)
     }
 
     pub(super) async fn review(&self) -> Result<(), MoveError> {
