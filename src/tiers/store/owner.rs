@@ -96,7 +96,13 @@ impl Tier {
     /// Does the same, but also succeeds if the server refuses the new stamp. A full tier must take deletes.
     #[boxed]
     pub async fn permit_deletes(&self) -> Result<TierPermit, TierError> {
-        match self.join_batch(None).await? {
+        self.permit_deletes_after(None).await
+    }
+
+    /// Does the same with a raise that began later than `after`, and so has seen each earlier mark of a contest.
+    #[boxed]
+    pub(crate) async fn permit_deletes_after(&self, after: Option<Instant>) -> Result<TierPermit, TierError> {
+        match self.join_batch(after).await? {
             (permit, Outcome::Raised | Outcome::Refused(_)) => Ok(permit),
             (_, Outcome::Failed(reason)) => Err(self.unavailable(&reason)),
         }

@@ -6,6 +6,7 @@ use cairn_catalog::command::TierStep;
 use cairn_catalog::query::SessionState;
 use cairn_catalog::rows::{TierObjectRow, TierObjectState};
 use cairn_metadata::Route;
+use cairn_runtime::Instant;
 use cairn_types::planted::Bug;
 use cairn_types::{ErrorKind, HasKind, ShardId};
 use futures::FutureExt;
@@ -18,12 +19,13 @@ impl TierWork<'_> {
     pub(super) async fn collect_garbage(&self) -> Result<(), MoveError> {
         // In doubt, even the states stay. No version can adopt an object that is `Deletable`.
         self.mover.store.get(self.tier).await?.permit_outside().await?;
+        let began = self.mover.context.clock.now();
         let intents = self.queue(TierObjectState::Intent, None);
         let ended = self.for_each(intents, &|shard, row| self.end_if_stale(shard, row).boxed()).await;
         let kept = self.queue_older(TierObjectState::Kept, Duration::from_millis(self.keep_millis().await?)).await?;
         let released = self.for_each(kept, &|shard, row| self.release(shard, row).boxed()).await;
         let deletable = self.queue(TierObjectState::Deletable, None);
-        self.for_each(deletable, &|shard, row| self.delete(shard, row).boxed()).await.and(released).and(ended)
+        self.for_each(deletable, &|shard, row| self.delete(shard, row, began).boxed()).await.and(released).and(ended)
     }
 
     async fn keep_millis(&self) -> Result<u64, MoveError> {
@@ -56,12 +58,13 @@ impl TierWork<'_> {
         self.mover.advance(Route::Shard(shard), &row.object, TierStep::Release(self.keep_millis().await?)).await
     }
 
-    async fn delete(&self, shard: ShardId, row: TierObjectRow) -> Result<(), MoveError> {
+    /// Needs a look at the owner record since the run `began`. A batch of moves may be older than the mark of a contest.
+    async fn delete(&self, shard: ShardId, row: TierObjectRow, began: Instant) -> Result<(), MoveError> {
         // A replicator keeps running while the metadata is restored, so the row may come from the former metadata.
         self.mover.permit_deletion().await?;
         let version_id = row.upload.as_ref().map_or("", |upload| &upload.version_id);
         let tier = self.mover.store.get(self.tier).await?;
-        tier.delete_upload(&tier.permit_deletes().await?, row.object.id, version_id).await?;
+        tier.delete_upload(&tier.permit_deletes_after(Some(began)).await?, row.object.id, version_id).await?;
         self.mover.advance(Route::Shard(shard), &row.object, TierStep::Forget).await?;
         self.pass.count("objects deleted", 1);
         Ok(())
