@@ -77,8 +77,7 @@ impl Overlay {
     /// The copies whose originals are gone are removed too, or one of them would become the latest version for good.
     #[boxed]
     pub async fn prepare_removal(&self, key: &ObjectKey, id: VersionId) -> Result<(), ThroughError> {
-        let is_unversioned = self.bucket.settings.versioning == VersioningMode::Off;
-        if is_unversioned || self.migration.is_suspended() || self.source_key(key).await.is_none() {
+        if self.bucket.settings.versioning == VersioningMode::Off || self.source_key(key).await.is_none() {
             return Ok(());
         }
         // A HEAD can hide a lock.

@@ -61,11 +61,12 @@ impl MemberTime {
     }
 
     /// Returns the times for the next command. They do not follow a clock that goes back, unless it ends a jump.
-    fn next_stamp(&self) -> Stamp {
+    /// With `dates_by_expected`, a clock that is far behind does not date the command.
+    fn next_stamp(&self, dates_by_expected: bool) -> Stamp {
         let mut state = self.look();
         let present = state.watch.present().clone();
         let is_from_jump = state.proposed.0 > present.wall.max(present.expected).0.saturating_add(CLOCK_JUMP_MS);
-        let date = if present.is_behind() { present.expected } else { present.wall };
+        let date = if dates_by_expected && present.is_behind() { present.expected } else { present.wall };
         state.proposed = if is_from_jump { date } else { date.max(state.proposed) };
         let trusted = if present.is_behind() { present.wall } else { present.trusted(state.proposed) };
         Stamp { proposed_at: state.proposed, trusted_at: (trusted < state.proposed).then_some(trusted) }
@@ -84,7 +85,10 @@ impl Shard {
     /// Returns the times for a command that this member proposes now.
     pub(super) async fn stamp(&self, deadline: Instant) -> Result<Stamp, ServiceError> {
         self.read_clock_row_once(deadline).await?;
-        let stamp = self.time.next_stamp();
+        // Without a trusted time in the command, a wrong expected time would end retentions.
+        let is_behind = self.time.look().watch.present().is_behind();
+        let dates_by_expected = !is_behind || self.applied_format().await? >= DOUBTS_FORMAT;
+        let stamp = self.time.next_stamp(dates_by_expected);
         // A member of an older release would ignore the trusted time, and apply the command differently.
         let is_too_early = stamp.trusted_at.is_some() && self.applied_format().await? < DOUBTS_FORMAT;
         Ok(if is_too_early { Stamp { trusted_at: None, ..stamp } } else { stamp })

@@ -143,6 +143,25 @@ fn a_retention_ends_while_the_machines_sleep() {
 }
 
 #[test]
+fn in_an_older_format_a_follower_that_started_with_a_wrong_clock_leads_by_the_corrected_one() {
+    SimWorld::run(7, |world| async move {
+        let mut locked = Locked::new(world, LIFECYCLE_FORMAT).await;
+        let leader = locked.cluster.leader(locked.cluster.shard_of(locked.bucket).await).await;
+        for place in (0..3).filter(|place| *place != leader) {
+            locked.cluster.crash(place).await;
+            locked.cluster.hosts[place].set_clock_skew_ms(400 * DAY_MS);
+            locked.cluster.boot(place).await;
+            locked.cluster.sleep(seconds(1)).await;
+            locked.cluster.hosts[place].set_clock_skew_ms(0);
+            locked.cluster.sleep(seconds(5)).await;
+        }
+        locked.cluster.crash(leader).await;
+        locked.cluster.sleep(seconds(15)).await;
+        assert!(locked.is_protected().await);
+    });
+}
+
+#[test]
 fn an_older_format_has_no_doubt() {
     SimWorld::run(6, |world| async move {
         let locked = Locked::new(world, LIFECYCLE_FORMAT).await;

@@ -147,6 +147,20 @@ def test_a_suspended_migration_calls_no_uncopied_key_missing(own_cairn, minio, p
     assert proxy.seen() == []
 
 
+def test_a_suspended_migration_removes_no_version_whose_history_may_be_uncopied(own_cairn, minio, proxy, tmp_path):
+    own_cairn.start().admin.command("job", "pause", "migrate")
+    bucket = filled(minio, KEYS[:1], new_bucket(minio, versioned=True))
+    Migrate(own_cairn).start(proxy, filled(minio, KEYS[:1], bucket))
+    latest = own_cairn.s3().get_object(Bucket=bucket, Key=KEYS[0])
+    latest["Body"].read()
+    own_cairn.admin.command("metadata", "backup", tmp_path / "backup")
+    restore(own_cairn, tmp_path / "backup")
+    s3, key = own_cairn.s3(), {"Bucket": bucket, "Key": KEYS[0]}
+    with refused(503, "ServiceUnavailable"):
+        s3.delete_object(**key, VersionId=latest["VersionId"])
+    s3.delete_object(**key, VersionId=s3.put_object(**key, Body=b"own")["VersionId"])
+
+
 def test_a_rehearsal_follows_the_source_and_never_changes_it(own_cairn, minio, proxy, tmp_path):
     migration = Migrate(own_cairn.start()).start(proxy, bucket := filled(minio, KEYS), "--write-back")
     migration.wait_for(complete_pass=1)
