@@ -1,13 +1,11 @@
 //! `cairn admin clock`: shows and ends the doubt about a clock that has jumped.
 
-use std::io::IsTerminal as _;
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use cairn_admin::clock::{AcceptClock, ClockState, ShowClock};
 use cairn_text::output::{OutputFormat, fields};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use super::arguments::api_command;
+use super::arguments::{api_command, ask_for};
 use super::signed_client::SignedClient;
 
 pub(super) fn command() -> Command {
@@ -29,7 +27,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             "If you accept, it is {}. Retentions up to that time end, and everything that is due is deleted for good.",
             state.time
         );
-        ask()?;
+        ask_for("accept", "declare that time right")?;
     }
     output.print(&client.call(&AcceptClock {})?, text)
 }
@@ -53,13 +51,4 @@ fn text(state: &ClockState) -> String {
         ("shards", &shards.join(", ")),
         ("ends by itself", &end),
     ])
-}
-
-fn ask() -> Result<()> {
-    ensure!(std::io::stdin().is_terminal(), "nothing was changed: run the command in a terminal, or add --yes");
-    eprint!("type \"accept\" if that time is right: ");
-    let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer)?;
-    ensure!(answer.trim() == "accept", "nothing was changed");
-    Ok(())
 }

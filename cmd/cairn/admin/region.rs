@@ -1,6 +1,5 @@
 //! The commands of `cairn admin region`.
 
-use std::io::IsTerminal;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
@@ -97,11 +96,7 @@ fn reclaim(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) ->
     }
     eprint!("{}", reclaim_effects(&plan));
     if !matches.get_flag("yes") {
-        ensure!(std::io::stdin().is_terminal(), "nothing was changed: run the command in a terminal, or add --yes");
-        eprint!("type \"reclaim\" to go on: ");
-        let mut answer = String::new();
-        std::io::stdin().read_line(&mut answer)?;
-        ensure!(answer.trim() == "reclaim", "nothing was changed");
+        super::arguments::ask_for("reclaim", "go on")?;
     }
     output.print(&client.call(&request(false))?, |_| format!("region '{name}' follows this cluster again\n"))
 }

@@ -131,7 +131,7 @@ impl Backups {
     async fn take_over(&self) -> Result<()> {
         let client = self.model.metadata();
         let doubts = client.doubts(self.deadline()).await?;
-        if let Some(doubt) = doubts.about_deletion().or(doubts.is_rehearsal.then_some(Doubt::Rehearsal)) {
+        if let Some(doubt) = doubts.about_deletion().or_else(|| doubts.is_rehearsal.then_some(Doubt::Rehearsal)) {
             bail!("{doubt}");
         }
         let mut work = self.work.lock().await;

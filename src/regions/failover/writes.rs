@@ -102,7 +102,7 @@ impl Watch {
                 self.ask(&peer).await;
             }
         };
-        select(context.tasks.shutdown_requested(), rounds).await;
+        select(context.tasks.shutdown_requested(), Box::pin(rounds)).await;
     }
 
     /// Makes one attempt, of at most [`MOVE_ASK_WAIT_MAX`], to learn the region's last move. If the move is new, starts
