@@ -137,6 +137,7 @@ def age(store, tier):
     add_tier(store, "cold", tier.endpoint, "tier")
     store.admin.command("class", "set", "STANDARD_IA", "--geometry", "2+1")
     store.admin.command("class", "set", "GLACIER_IR", "--tier", "cold")
+    store.admin.command("tier", "set", "cold", "--scrub-budget", "2GiB")
     s3.create_bucket(Bucket="aging")
     s3.put_object(Bucket="aging", Key="born cold", Body=LARGE, StorageClass="STANDARD_IA")
     for key in ("pool/moved", "tier/whole"):

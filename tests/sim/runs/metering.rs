@@ -35,10 +35,11 @@ impl Fixture {
         self.usage().await.iter().map(|line| line.reads).sum()
     }
 
-    /// Sets all clocks ahead, and lets the job `usage` make a pass.
-    async fn jump_to_hour(&self, hour: i64) {
-        self.cluster.hosts().for_each(|host| host.set_clock_skew_ms(hour * 3_600_000));
-        self.cluster.world.node("test").expect("the test has a node").set_clock_skew_ms(hour * 3_600_000);
+    /// Lets time pass on all machines, and lets the job `usage` make a pass.
+    async fn skip_hours(&self, hours: u64) {
+        let time = Duration::from_hours(hours);
+        self.cluster.hosts().for_each(|host| host.skip_time(time));
+        self.cluster.world.node("test").expect("the test has a node").skip_time(time);
         self.cluster.admin(&RunJob { name: "usage".into() }).await.expect("the job exists");
         sleep(12).await;
     }
@@ -115,7 +116,7 @@ fn closed_hours_leave_the_root_shard_and_are_kept_for_400_days() {
         // The first pass stops between its objects and the drop, so the lines are in both places.
         let drops = CommandFilter::from("\n").only(|body| matches!(body, CommandBody::DropUsage(_)));
         let breakpoint = fixture.cluster.hold_every(Moment::BeforeProposal, drops);
-        fixture.jump_to_hour(1).await;
+        fixture.skip_hours(1).await;
         assert!(breakpoint.held() > 0);
         let first = fixture.usage().await;
         assert!(first.len() == 1_201 && first.iter().all(|line| line.closed));
@@ -124,7 +125,7 @@ fn closed_hours_leave_the_root_shard_and_are_kept_for_400_days() {
         assert_eq!(own.storage.as_ref().unwrap().bytes["STANDARD"], SMALL as u64);
         breakpoint.release();
 
-        fixture.jump_to_hour(2).await;
+        fixture.skip_hours(1).await;
         let periods = fixture.cluster.catalog.query(Route::ROOT, GetUsagePeriods, deadline()).await.unwrap();
         assert_eq!(periods.pending.iter().map(|pending| pending.lines).collect::<Vec<_>>(), [0]);
         let mut both = fixture.usage().await;
@@ -134,10 +135,10 @@ fn closed_hours_leave_the_root_shard_and_are_kept_for_400_days() {
         assert_eq!((by_day.usage.len(), by_day.next), (1_201, None));
         assert_eq!(by_day.usage.last(), Some(&HourlyUsage { hour: idle.hour.clone(), ..own.clone() }));
 
-        fixture.jump_to_hour(400 * 24).await;
-        fixture.jump_to_hour(400 * 24 + 1).await;
+        fixture.skip_hours(400 * 24 - 2).await;
+        fixture.skip_hours(1).await;
         assert_eq!(fixture.counted_reads().await, 1_200);
-        fixture.jump_to_hour(400 * 24 + 2).await;
+        fixture.skip_hours(1).await;
         assert_eq!(fixture.usage().await[0], idle);
     });
 }

@@ -181,6 +181,8 @@ fn a_deleted_version_and_a_late_upload_leave_the_tier_after_the_kept_time() {
         cluster.move_to("key", "cold").await.unwrap();
         let label = VersionLabel::of(cluster.bucket.id, &key("key"), &cluster.row("key").await, StorageClass::Glacier);
         let (tier, id) = (cluster.mover.store.get("cold").await.unwrap(), cluster.mover.store.new_object_id());
+        // The row of an abandoned move stays for the kept time. Only an upload that is later still finds no row.
+        cluster.sleep(30).await;
         tier.upload(&tier.permit_uploads().await.unwrap(), id, &label.encode(), 4, &|_| {
             stream::iter([Ok(Bytes::from("late"))]).boxed()
         })
