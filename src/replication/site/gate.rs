@@ -253,7 +253,8 @@ impl Sites {
         let has_older_accounts = (has_new_move && !has_taken_over_since) || !own.includes(answer.accounts);
         // An older cluster makes no stamps, so its last stamp is from before the changes that it has lost. The time of
         // a recovery is less sure, because it can come from another shard.
-        let had_all = self.local.last_stamped(region).await?.or(cluster.restore.map(|restore| restore.backup_taken));
+        let had_all =
+            self.local.last_stamped(region).await?.or_else(|| cluster.restore.map(|restore| restore.backup_taken));
         let had_all = had_all.filter(|time| !has_new_move && *time <= self.local.context.clock.wall());
         let keys_known_until = had_all.unwrap_or_default();
         Ok(LinkStanding { is_older, has_older_accounts, keys_known_until, has_rival: answer.rival.is_some() })
