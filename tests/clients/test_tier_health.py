@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import time
 from types import SimpleNamespace
 
 import pytest
@@ -79,6 +80,9 @@ def test_the_scrub_finds_a_changed_byte_and_keeps_its_budget_across_a_restart(si
     site.add("--scrub-budget", "0")
     for key in "abc":
         site.move(key)
+    # A round leaves out the objects that are younger than the interval.
+    old_enough = time.monotonic() + 1
+    wait_until(lambda: time.monotonic() > old_enough, "all three objects belong to the first round")
     name, good = list(stored(site).items())[2]
     fill_bucket(site.remote, site.bucket, {name: good[:9] + bytes([good[9] ^ 1]) + good[10:]})
 
