@@ -127,9 +127,9 @@ impl<'a> Archive<'a> {
         Ok(())
     }
 
-    /// Deletes the oldest few hours that have been kept for long enough.
-    pub(super) async fn expire(&self, permit: &DeletionPermit) -> Result<(), ArchiveError> {
-        let end = Hour::of(permit.now()).minus(USAGE_KEPT_HOURS);
+    /// Deletes the oldest few hours that have been kept for long enough when the hour `closed` is archived.
+    pub(super) async fn expire(&self, permit: &DeletionPermit, closed: Hour) -> Result<(), ArchiveError> {
+        let end = closed.min(Hour::of(permit.now())).minus(USAGE_KEPT_HOURS);
         let mut hours = BTreeSet::new();
         loop {
             let keys = self.keys("", end).await?;

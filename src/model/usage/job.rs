@@ -119,7 +119,7 @@ impl UsageJob {
     async fn archive(&self, period: UsagePeriod) -> Result<(), JobError> {
         let (client, archive) = (self.model.metadata(), Archive::find_or_create(&self.model).await?);
         if let Ok(permit) = client.permit_deletion(deadline(client)).await {
-            archive.expire(&permit).await?;
+            archive.expire(&permit, period.hour).await?;
         }
         let (mut next, end) = (Some(period.prefix()), UsagePeriod { began: period.began.next(), ..period });
         while let Some(after) = next {
