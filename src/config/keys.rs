@@ -154,6 +154,19 @@ const KEYS: &[Key] = &[
             "what a URL may reach if a tenant has chosen it, such as that of a mirror rule, callback or `NS:` webhook",
         ),
     ),
+    secret(one(
+        "outbound-proxy",
+        DATA_PATH,
+        "http://[USER:PASSWORD@]HOST:PORT",
+        "HTTP proxy for remotes, tiers, sources, webhooks, identity providers and key services",
+    )),
+    many(
+        "outbound-proxy-bypass",
+        DATA_PATH,
+        "domains, addresses or networks",
+        "servers that are reached without `outbound-proxy`, as loopback always is; a domain covers the names below it",
+    ),
+    many("credential-roots", S3, "absolute directories", "where a remote or tier may have its `--credentials-file`"),
     one(
         "backup-to",
         S3,

@@ -10,7 +10,7 @@ use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{RootPairSource, Secret};
 use cairn_fragments::limits::SEGMENT_BYTES_DEFAULT_MIN;
 use cairn_gateway::{AclSharing, ClientLimits, ImageSettings};
-use cairn_http_client::OutboundAllow;
+use cairn_http_client::{OutboundAllow, OutboundProxy};
 use cairn_http_server::entrance::{ProxyReport, TrustedProxies};
 use cairn_metadata::MetadataCopies;
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
@@ -77,6 +77,7 @@ pub struct S3Settings {
     /// `None` if image processing is switched off. The font is read from `image_font` at the start.
     pub images: Option<ImageSettings>,
     pub image_font: Option<PathBuf>,
+    pub credential_roots: Vec<PathBuf>,
     pub outbound_allow: OutboundAllow,
     pub data_path: DataPathSettings,
     /// Whether clients may send SSE-C keys over plain HTTP.
@@ -104,6 +105,7 @@ pub struct DataPathSettings {
     /// Objects up to this size are stored in the metadata.
     pub inline_bytes_max: u64,
     pub import_roots: Vec<PathBuf>,
+    pub outbound_proxy: Option<OutboundProxy>,
 }
 
 impl DataPathSettings {
@@ -432,6 +434,7 @@ impl<'a> Reader<'a> {
         Some(S3Settings {
             certificates: self.certificate_files("tls"),
             outbound_allow: self.outbound_allow(),
+            credential_roots: self.roots("credential-roots"),
             backup_to: self.backup_to(),
             proxies: self.proxies()?,
             access_log: self.resolved.one("access-log").map(Destination::parse),
@@ -493,12 +496,9 @@ impl<'a> Reader<'a> {
         let lifecycle_day = self.required("lifecycle-day", value::day);
         let lifecycle_moves = self.required("lifecycle-moves", value::moves);
         let bucket_log_interval = self.required("bucket-log-interval", value::day);
-        let import_roots: Vec<_> = self.resolved.list("import-roots").iter().map(PathBuf::from).collect();
-        for root in import_roots.iter().filter(|root| root.is_relative() || root.iter().any(|name| name == "..")) {
-            self.faults.add(format!("import-roots: {} must begin with `/` and contain no `..`", root.display()));
-        }
         Some(DataPathSettings {
-            import_roots,
+            import_roots: self.roots("import-roots"),
+            outbound_proxy: self.outbound_proxy(),
             lifecycle_day: lifecycle_day?,
             lifecycle_moves: lifecycle_moves?,
             bucket_log_interval: bucket_log_interval?,
@@ -573,6 +573,21 @@ impl<'a> Reader<'a> {
             self.faults.add(format!("{prefix}-key: must name one file for each file of {prefix}-certificate"));
         }
         chains.iter().zip(keys).map(|(chain, key)| CertificateFiles { chain: chain.into(), key: key.into() }).collect()
+    }
+
+    fn roots(&mut self, key: &str) -> Vec<PathBuf> {
+        let roots: Vec<_> = self.resolved.list(key).iter().map(PathBuf::from).collect();
+        for root in roots.iter().filter(|root| root.is_relative() || root.iter().any(|name| name == "..")) {
+            self.faults.add(format!("{key}: {} must begin with `/` and contain no `..`", root.display()));
+        }
+        roots
+    }
+
+    fn outbound_proxy(&mut self) -> Option<OutboundProxy> {
+        let listed = self.resolved.list("outbound-proxy-bypass");
+        let bypass = listed.iter().filter_map(|text| self.faults.ok_or_add("outbound-proxy-bypass", text.parse()));
+        let bypass = bypass.collect();
+        self.faults.ok_or_add("outbound-proxy", OutboundProxy::new(self.resolved.one("outbound-proxy")?, bypass))
     }
 
     fn outbound_allow(&mut self) -> OutboundAllow {

@@ -3,19 +3,22 @@
 //! Each request in flight has a connection of its own. Over a long distance this is faster than many requests on one
 //! connection, because a lost packet then delays only one request.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
+use cairn_runtime::net::Proxy;
 use cairn_runtime::{Clock, Context, boxed};
-use http::header::HOST;
-use http::{Request, Response};
+use http::header::{CACHE_CONTROL, HOST, PROXY_AUTHORIZATION};
+use http::{HeaderValue, Request, Response, StatusCode};
 
 use crate::answer::AnswerBody;
 use crate::connection::Connector;
 use crate::endpoint::Endpoint;
-use crate::error::HttpError;
+use crate::error::{ConnectError, HttpError};
 use crate::limits::Timeouts;
 use crate::pool::Pool;
+use crate::proxy::login_refused;
 use crate::request::{RequestBody, Sending};
 
 /// Decides whether a connection serves more than one request.
@@ -59,10 +62,17 @@ impl HttpClient {
             None => self.connector.connect().await?,
         };
         request.headers_mut().entry(HOST).or_insert_with(|| self.endpoint().host_header_at(&connection.address));
+        let proxy = self.connector.forwarding_proxy();
+        if let Some(proxy) = proxy {
+            self.address_to(proxy, &mut request).map_err(|error| self.not_sent(io::Error::other(error)))?;
+        }
         let (sending, stall) = (Sending::new(self.clock().clone()), self.connector.timeouts.stall);
         let answer = connection.sender.send_request(request.map(|body| sending.watch(body)));
         let failure = match sending.unless_stalled(stall, answer).await {
             Ok(Ok(answer)) => {
+                if let Some(proxy) = proxy.filter(|_| answer.status() == StatusCode::PROXY_AUTHENTICATION_REQUIRED) {
+                    return Err(self.not_sent(login_refused(proxy)));
+                }
                 let (connection, pool, reuse) = (Some(connection), Arc::clone(&self.pool), self.connector.reuse);
                 return Ok(answer.map(|incoming| AnswerBody { incoming, connection, pool, reuse, stall }));
             }
@@ -74,5 +84,24 @@ impl HttpClient {
         }
         self.pool.clear();
         Err(failure)
+    }
+
+    /// Gives a request the whole URL, which a proxy needs (RFC 9112, 3.2.2).
+    fn address_to(&self, proxy: &Proxy, request: &mut Request<RequestBody>) -> Result<(), http::Error> {
+        let host = self.endpoint().host_header();
+        *request.uri_mut() = format!("http://{}{}", String::from_utf8_lossy(host.as_bytes()), request.uri()).parse()?;
+        // An answer from the proxy's cache could call an object present that the server has lost. Writes must not get
+        // this header, because S3 would store it with the object.
+        if request.method().is_safe() {
+            request.headers_mut().entry(CACHE_CONTROL).or_insert_with(|| HeaderValue::from_static("no-cache"));
+        }
+        if let Some(login) = &proxy.authorization {
+            request.headers_mut().insert(PROXY_AUTHORIZATION, login.parse()?);
+        }
+        Ok(())
+    }
+
+    fn not_sent(&self, cause: io::Error) -> HttpError {
+        HttpError::NotSent { address: self.endpoint().address().clone(), cause: ConnectError::Network(cause) }
     }
 }

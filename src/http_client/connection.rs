@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use cairn_runtime::net::BoxStream;
+use cairn_runtime::net::{BoxStream, Proxy};
 use cairn_runtime::select::{select, select3};
 use cairn_runtime::{Context, OnExit};
 use cairn_tls::HandshakeError;
@@ -18,7 +18,9 @@ use crate::client::Reuse;
 use crate::endpoint::Endpoint;
 use crate::error::{ConnectError, HttpError};
 use crate::limits::{BUFFER_BYTES_MAX, NEXT_ADDRESS_WAIT, Timeouts};
+use crate::proxy;
 use crate::request::WireBody;
+use crate::tls::Tls;
 
 /// An open connection. Dropping it closes the socket.
 pub(crate) struct Connection {
@@ -79,9 +81,25 @@ impl Connector {
         Ok(Connection { address: address.clone(), sender, _driver: driver })
     }
 
+    /// Returns the proxy that gets the requests themselves, instead of a tunnel. Most proxies open tunnels only to the
+    /// port 443. A server that must lie within `outbound-allow` still needs one, to the address that was checked.
+    pub(crate) fn forwarding_proxy(&self) -> Option<&Proxy> {
+        self.proxy().filter(|_| matches!(self.endpoint.tls, Tls::Off) && self.endpoint.allowed.is_none())
+    }
+
+    fn proxy(&self) -> Option<&Proxy> {
+        self.context.net.proxy_for(self.endpoint.address()).filter(|_| self.endpoint.is_of_url())
+    }
+
     async fn open_socket(&self, address: &Address) -> io::Result<BoxStream> {
         let Context { clock, net, .. } = &self.context;
         let allowed = self.endpoint.allowed.as_ref();
+        if let Some(proxy) = self.forwarding_proxy() {
+            return proxy::connect(net, proxy).await;
+        }
+        if let Some(proxy) = self.proxy().filter(|_| allowed.is_none()) {
+            return proxy::tunnel(net, proxy, address).await;
+        }
         if allowed.is_none() && self.timeouts.tcp_handshake.is_none() {
             return net.connect(address).await;
         }
@@ -92,7 +110,11 @@ impl Connector {
                 failure = io::Error::other("the setting outbound-allow does not permit the address");
                 continue;
             }
-            failure = match clock.within(limit, net.connect(&resolved)).await {
+            let connected = match self.proxy() {
+                Some(proxy) => clock.within(limit, proxy::tunnel(net, proxy, &resolved)).await,
+                None => clock.within(limit, net.connect(&resolved)).await,
+            };
+            failure = match connected {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) => error,
                 Err(_) => io::Error::new(io::ErrorKind::TimedOut, "connection timed out"),

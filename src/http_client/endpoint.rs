@@ -116,6 +116,11 @@ impl Endpoint {
         self.host_header_at(self.address())
     }
 
+    /// Returns whether a URL has named the server. Admin ports and other regions are never reached through a proxy.
+    pub(crate) fn is_of_url(&self) -> bool {
+        self.host_header.is_some()
+    }
+
     pub(crate) fn host_header_at(&self, address: &Address) -> HeaderValue {
         self.host_header.clone().unwrap_or_else(|| header_value(&address.to_string()))
     }

@@ -20,6 +20,7 @@ mod error;
 pub mod limits;
 mod outbound;
 mod pool;
+mod proxy;
 mod request;
 #[cfg(test)]
 mod tests;
@@ -31,5 +32,6 @@ pub use endpoint::{Endpoint, Origin, UrlError};
 pub use error::{BodyError, ConnectError, HttpError};
 pub use limits::Timeouts;
 pub use outbound::OutboundAllow;
+pub use proxy::{Bypass, OutboundProxy};
 pub use request::RequestBody;
 pub use tls::{Trust, system_authorities};

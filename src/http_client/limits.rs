@@ -34,6 +34,8 @@ pub const TRANSFER_TIMEOUTS: Timeouts =
 /// Buffer of one connection in hyper, which also bounds the head of an answer. A streamed request is sent in pieces of
 /// at most this size, so that progress is noticed often even on a slow network.
 pub const BUFFER_BYTES_MAX: usize = 256 * KIB as usize;
+/// Longest head of a proxy's answer to CONNECT. Squid's refusals have about 400 bytes.
+pub(crate) const TUNNEL_HEAD_BYTES_MAX: usize = 16 * KIB as usize;
 /// If connecting to one address of an endpoint takes longer than this, the next address is tried in parallel.
 pub(crate) const NEXT_ADDRESS_WAIT: Duration = Duration::from_millis(500);
 /// Maximum number of idle connections of one client. Enough for all calls that a replicator has in flight to a region.

@@ -71,7 +71,10 @@ impl Model {
     pub fn new(components: Components, settings: ModelSettings, make_link: MakeLink) -> Self {
         let regions = Regions::new(components.context.clone(), components.objects.metadata().clone());
         let link = make_link(&components, regions.clone());
-        let Components { context, cluster, objects, cluster_key } = components;
+        let Components { mut context, cluster, objects, cluster_key } = components;
+        if let Some(proxy) = settings.outbound_proxy.clone() {
+            context.net = proxy.in_front_of(context.net);
+        }
         let metadata = objects.metadata().clone();
         let cluster_key = Arc::new(cluster_key);
         let tier_store = TierStore::new(TierStoreParts {

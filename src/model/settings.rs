@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cairn_http_client::OutboundAllow;
+use cairn_http_client::{OutboundAllow, OutboundProxy};
 
 #[derive(Clone, Debug)]
 pub struct ModelSettings {
@@ -24,6 +24,9 @@ pub struct ModelSettings {
     pub outbound_allow: OutboundAllow,
     /// The folders that migrations may read.
     pub import_roots: Vec<PathBuf>,
+    pub outbound_proxy: Option<OutboundProxy>,
+    /// The folders in which an administrator may name a file with credentials.
+    pub credential_roots: Vec<PathBuf>,
 }
 
 impl ModelSettings {
@@ -42,6 +45,8 @@ impl ModelSettings {
             bucket_log_interval: Duration::from_secs(5 * 60),
             outbound_allow: OutboundAllow::default(),
             import_roots: Vec::new(),
+            outbound_proxy: None,
+            credential_roots: Vec::new(),
         }
     }
 }

@@ -57,6 +57,7 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
         lifecycle_moves: config.data_path.lifecycle_moves,
         outbound_allow: config.outbound_allow,
         import_roots: config.data_path.import_roots.clone(),
+        outbound_proxy: config.data_path.outbound_proxy.clone(),
         bucket_log_interval: config.data_path.bucket_log_interval,
         ..ModelSettings::new(&region)
     };

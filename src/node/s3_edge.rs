@@ -293,6 +293,8 @@ impl Edge {
             bucket_log_interval: self.settings.data_path.bucket_log_interval,
             outbound_allow: self.settings.outbound_allow.clone(),
             import_roots: self.settings.data_path.import_roots.clone(),
+            outbound_proxy: self.settings.data_path.outbound_proxy.clone(),
+            credential_roots: self.settings.credential_roots.clone(),
             own_addresses: own_addresses(s3_address),
             finish_upgrade_after: self.finish_upgrade_after,
         }

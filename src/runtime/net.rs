@@ -57,6 +57,19 @@ pub trait Network: Send + Sync + 'static {
 
     /// Listens on `address`. Port 0 selects a free port.
     async fn listen(&self, address: SocketAddr) -> io::Result<Arc<dyn Listener>>;
+
+    /// Returns the proxy through which an HTTP client must reach a server outside the cluster.
+    fn proxy_for(&self, _server: &Address) -> Option<&Proxy> {
+        None
+    }
+}
+
+/// An HTTP proxy.
+#[derive(Clone)]
+pub struct Proxy {
+    pub address: Address,
+    /// The value of `Proxy-Authorization`.
+    pub authorization: Option<String>,
 }
 
 /// The network of a node. Cheap to clone.
