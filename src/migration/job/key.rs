@@ -1,20 +1,22 @@
-//! Does the work of a stage for one key, and decides what each failure means.
+//! Does the work of a stage for one key.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use cairn_imports::progress::{Amount, Failure, Stage};
-use cairn_imports::{ImportError, KeyPlan, KeySides, RowFate, SetAside, Wanted, listed_as};
+use cairn_imports::{Absence, ImportError, KeyPlan, KeySides, RowFate, SetAside, Wanted, listed_as};
 use cairn_runtime::boxed;
 use cairn_text::output::printable;
 use cairn_types::ObjectKey;
 use parking_lot::Mutex;
 
+use super::Halt;
+use super::key_step::{self, Attempts, Cause, KeyFacts, KeyTask, Retry};
 use super::turn::Turn;
 use super::window::{Stretch, Window};
-use super::{Halt, retry_pause};
 use crate::buckets::deadline;
-use crate::limits::{FAILURE_TEXT_BYTES_MAX, KEY_ATTEMPTS_MAX, LISTED_VERSION_BYTES, UNSETTLED_BYTES_MAX};
+use crate::limits::{FAILURE_TEXT_BYTES_MAX, LISTED_VERSION_BYTES, UNSETTLED_BYTES_MAX};
 use crate::verify::Examined;
 use crate::walk::{amount_of, shown};
 
@@ -22,6 +24,7 @@ pub(super) struct KeyWork {
     turn: Arc<Turn>,
     window: Arc<Mutex<Window>>,
     sides: KeySides,
+    task: KeyTask,
     /// Whether both sides must be read again before the next attempt.
     is_outdated: bool,
     /// Whether the work may read bodies.
@@ -32,32 +35,40 @@ pub(super) struct KeyWork {
 impl KeyWork {
     /// Enters a key into the window. Returns `None` if the key needs no request.
     pub(super) fn begin(turn: &Arc<Turn>, window: &Arc<Mutex<Window>>, sides: KeySides) -> Option<Self> {
-        let (migration, plan, stage) = (turn.importer.migration(), turn.importer.plan(&sides), turn.pass.stage);
-        let mut work = Self {
+        let migration = turn.importer.migration();
+        let plan = turn.importer.plan(&sides);
+        let stage = turn.pass.stage;
+        let absence = Absence::of(&sides, &plan);
+        let facts = KeyFacts {
+            is_settled: plan.is_settled(),
+            has_copy: sides.rows.iter().any(|row| row.migration() == Some(migration.id)),
+            has_removals: plan.removals() > 0,
+            needs_mark: absence.needs_mark,
+            has_returned: absence.has_returned,
+        };
+        let mut result = Stretch { walked: amount_of(migration, &sides.entries), ..Stretch::default() };
+        if stage == Stage::Copying {
+            result.findings.present = facts.has_copy.into();
+            let copies = sides.rows.iter().filter(|row| row.migration() == Some(migration.id));
+            result.findings.present_bytes = copies.map(|row| row.facts.size).fold(0, u64::saturating_add);
+            result.findings.listed = (!sides.entries.is_empty()).into();
+            result.findings.removals = facts.needs_mark.into();
+            result.findings.hidden = absence.volume;
+        }
+        let Some(task) = key_step::task(&turn.pass, facts) else {
+            end(turn, window, sides.key, result);
+            return None;
+        };
+        window.lock().begin(sides.key.clone());
+        Some(Self {
             turn: Arc::clone(turn),
             window: Arc::clone(window),
+            task,
             is_outdated: stage == Stage::Copying && would_go_back(&sides, &plan),
-            reads_bodies: stage == Stage::Verifying || !plan.is_settled(),
-            result: Stretch { walked: amount_of(migration, &sides.entries), ..Stretch::default() },
+            reads_bodies: stage == Stage::Verifying || !facts.is_settled,
+            result,
             sides,
-        };
-        let has_copy = work.sides.rows.iter().any(|row| row.migration() == Some(migration.id));
-        let has_work = match stage {
-            Stage::Copying => {
-                let findings = &mut work.result.findings;
-                (findings.present, findings.removals) = (has_copy.into(), (plan.removals() > 0).into());
-                !plan.is_settled() || has_copy && turn.pass.is_finishing()
-            }
-            Stage::Removing => plan.removals() > 0,
-            Stage::Confirming => !plan.is_settled() || plan.removals() > 0,
-            _ => true,
-        };
-        if !has_work {
-            work.end();
-            return None;
-        }
-        window.lock().begin(work.sides.key.clone());
-        Some(work)
+        })
     }
 
     /// Returns the bytes that the key may have in flight.
@@ -69,78 +80,90 @@ impl KeyWork {
     /// Tries until the key is done or set aside. An outage is waited out. If the turn has to make way meanwhile, the
     /// key stays unfinished in the window.
     pub(super) async fn run(mut self) -> Result<(), Halt> {
-        let (turn, mut outages, mut faults, mut bookmark) = (Arc::clone(&self.turn), 0_u32, 0, None);
+        let turn = Arc::clone(&self.turn);
+        let mut attempts = Attempts::default();
+        let mut bookmark = None;
         while let Err(error) = self.attempt().await {
             // The attempts count anew while a comparison advances within the key.
             let reached = turn.verifier.as_ref().map(|verifier| verifier.bookmark(&self.sides.key));
             if reached != bookmark && error != ImportError::Changed {
-                (bookmark, faults) = (reached, 0);
+                bookmark = reached;
+                attempts.forgive_faults();
             }
-            match error {
-                ImportError::Stale(_) | ImportError::BadListing(_) => return Err(error.into()),
-                ImportError::SourceOutage(_) | ImportError::Outage(_) => {
-                    let problem = format!("{error} (at the key '{}')", shown(&self.sides.key));
-                    turn.failing.lock().insert(self.sides.key.clone(), problem);
-                    outages = outages.saturating_add(1);
-                    // Outdated sides mean that even the key's listing has failed.
-                    let may_be_broken = matches!(error, ImportError::SourceOutage(_)) && !self.is_outdated;
-                    if may_be_broken && (outages == 1 || turn.witness.source_works(&turn, &self.sides.entries).await) {
-                        faults += 1;
-                    } else if turn.is_closing() {
-                        return Ok(());
-                    }
+            let mut cause = attempts.cause(&error, !self.is_outdated);
+            if cause.is_shown() {
+                let problem = format!("{error} (at the key '{}')", shown(&self.sides.key));
+                turn.failing.lock().insert(self.sides.key.clone(), problem);
+            }
+            if cause == Cause::OutageOrKey && turn.witness.source_works(&turn, &self.sides.entries).await {
+                cause = Cause::KeyAtSource;
+            }
+            match attempts.count(cause, turn.is_closing()) {
+                Retry::After(pause) => turn.clock().sleep(pause).await,
+                Retry::SetAside => {
+                    self.set_aside(&error.to_string());
+                    break;
                 }
-                ImportError::TryAgain(_) | ImportError::Changed => faults += 1,
-                ImportError::SetAside(_) => faults = KEY_ATTEMPTS_MAX,
+                Retry::MakeWay => return Ok(()),
+                Retry::EndTurn => return Err(error.into()),
             }
-            if faults >= KEY_ATTEMPTS_MAX {
-                self.set_aside(&error.to_string());
-                break;
-            }
-            turn.clock().sleep(retry_pause(outages.max(faults))).await;
             self.is_outdated = true;
         }
-        if outages > 0 {
+        if attempts.had_outage() {
             turn.failing.lock().remove(&self.sides.key);
             turn.has_advanced.store(true, Ordering::Relaxed);
         }
-        self.end();
+        end(&turn, &self.window, self.sides.key, self.result);
         Ok(())
     }
 
     #[boxed]
     async fn attempt(&mut self) -> Result<(), ImportError> {
-        let importer = &self.turn.importer;
-        if self.is_outdated
-            && let Ok(key) = ObjectKey::parse(self.sides.key.clone())
-        {
-            self.sides = importer.read_key(&key).await?;
+        if self.is_outdated && ObjectKey::parse(self.sides.key.clone()).is_ok() {
+            self.sides = self.turn.importer.read_anew(&self.sides).await?;
         }
         self.is_outdated = false;
-        if let Some(verifier) = &self.turn.verifier {
-            let examined = verifier.examine(&self.sides).await?;
-            self.report(examined);
-        } else if self.turn.pass.stage == Stage::Removing {
-            // The worker begins no turn without a permit, so a refusal here is rare and brief.
-            let permit = importer.model().metadata().permit_deletion(deadline(importer.model())).await;
-            let permit = permit.map_err(|refusal| ImportError::Outage(refusal.to_string()))?;
-            let removed = importer.remove(&permit, &self.sides).await?;
-            let mut window = self.window.lock();
-            window.removed_versions += removed;
-            window.removed_keys += u64::from(removed > 0);
-        } else {
-            self.copy().await?;
+        match self.task {
+            KeyTask::Copy | KeyTask::CopyAndRefresh => self.copy().await,
+            KeyTask::Hide => self.hide().await,
+            KeyTask::Free => self.free().await,
+            KeyTask::Compare => self.compare().await,
         }
+    }
+
+    async fn compare(&mut self) -> Result<(), ImportError> {
+        let verifier = self.turn.verifier.as_ref().expect("a turn that compares has a verifier");
+        let examined = verifier.examine(&self.sides).await?;
+        self.report(examined);
+        Ok(())
+    }
+
+    async fn hide(&self) -> Result<(), ImportError> {
+        let hidden = self.turn.importer.hide(&self.sides).await?;
+        self.window.lock().removed_keys += u64::from(hidden > 0);
+        Ok(())
+    }
+
+    async fn free(&self) -> Result<(), ImportError> {
+        let importer = &self.turn.importer;
+        // The worker begins no turn without a permit, so a refusal here is rare and brief.
+        let permit = importer.model().metadata().permit_deletion(deadline(importer.model())).await;
+        let permit = permit.map_err(|refusal| ImportError::Outage(refusal.to_string()))?;
+        let removed = importer.free(&permit, &self.sides).await?;
+        let mut window = self.window.lock();
+        window.removed_versions += removed;
+        window.removed_keys += u64::from(removed > 0);
         Ok(())
     }
 
     async fn copy(&mut self) -> Result<(), ImportError> {
+        self.turn.importer.reveal(&self.sides).await?;
         let mut copied = self.turn.importer.copy(&self.sides, Wanted::All).await?;
         {
             let mut window = self.window.lock();
             window.copied = window.copied.plus(Amount { versions: copied.versions, bytes: copied.bytes });
         }
-        if self.turn.pass.is_finishing() {
+        if self.task == KeyTask::CopyAndRefresh {
             copied.set_aside.extend(self.turn.importer.refresh(&self.sides).await?);
         }
         match copied.set_aside.first() {
@@ -185,16 +208,17 @@ impl KeyWork {
         let shortened = |text: &str| text[..text.floor_char_boundary(FAILURE_TEXT_BYTES_MAX)].to_owned();
         Failure { key: shortened(&shown(&self.sides.key)), reason: shortened(reason), ..Failure::default() }
     }
+}
 
-    fn end(mut self) {
-        let findings = &mut self.result.findings;
-        if findings.set_aside + findings.removals + findings.conflicts > 0 {
-            let mut prefix = self.turn.relative(&self.sides.key);
-            prefix.truncate(UNSETTLED_BYTES_MAX);
-            findings.unsettled.push(prefix);
-        }
-        self.window.lock().end(self.sides.key, self.result);
+/// Hands the result of a key to the window.
+fn end(turn: &Turn, window: &Mutex<Window>, key: Bytes, mut result: Stretch) {
+    let findings = &mut result.findings;
+    if findings.set_aside + findings.removals + findings.conflicts > 0 {
+        let mut prefix = turn.relative(&key);
+        prefix.truncate(UNSETTLED_BYTES_MAX);
+        findings.unsettled.push(prefix);
     }
+    window.lock().end(key, result);
 }
 
 /// Returns whether the plan replaces a copy with a version that is not newer. A gateway may have made that copy after

@@ -1,10 +1,15 @@
 //! The job `migrate`. Each replicator has a [`worker`] for every migration.
 //!
 //! One worker leads: it begins the passes, and divides the keys into ranges ([`survey`]). In a [`turn`], any worker
-//! claims free ranges. It walks each [`range`], and handles many of its [`key`]s at once.
+//! claims free ranges. It walks each [`range`], and handles many of its [`key`]s at once. The leader then
+//! moves the pass on ([`advance`]). The decisions are pure functions, in [`step`], [`key_step`] and [`advance`].
 
+mod advance;
 mod key;
+mod key_step;
 mod range;
+mod source_check;
+mod step;
 mod survey;
 mod turn;
 mod window;
