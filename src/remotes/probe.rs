@@ -5,19 +5,23 @@ use std::net::IpAddr;
 use cairn_runtime::{Context, boxed};
 use cairn_s3::address::form_decode;
 use cairn_s3::auth::SecretKey;
-use http::{HeaderMap, Method, Uri};
+use cairn_types::ClusterId;
+use http::{HeaderMap, Uri};
 
 use crate::bucket::{RemoteBucket, unexpected};
 use crate::call::Call;
 use crate::error::{CallError, Fault};
 use crate::head::header_text;
 use crate::limits::PROBED_BUCKETS_MAX;
+use crate::operation::Reading;
 use crate::remote::RemoteRow;
 use crate::server::ListingStyle;
 use crate::xml::Element;
 
 pub struct Probe<'a> {
     pub context: &'a Context,
+    /// The cluster that sends the requests.
+    pub cluster: ClusterId,
     pub row: &'a RemoteRow,
     pub secret: &'a SecretKey,
     /// Whether to try the other address style if that of `row` fails.
@@ -39,7 +43,7 @@ impl Probe<'_> {
         if !self.row.check_bucket.is_empty() {
             return self.try_bucket(&self.row.check_bucket).await;
         }
-        let server = self.row.server(self.context, self.secret)?;
+        let server = self.row.server(self.context, self.secret, self.cluster)?;
         let buckets = server.list_buckets().await.map_err(|error| match error.fault() {
             Fault::Refused => {
                 format!("cannot list the buckets: {error} If the key may not do that, add --bucket BUCKET")
@@ -54,7 +58,8 @@ impl Probe<'_> {
             }
         }
         let (service, mut row) = (server.service(), self.row.clone());
-        if service.open(&Call::new(Method::GET, "")).await.is_ok_and(|answer| is_seaweedfs(answer.headers())) {
+        if service.open(&Call::read(Reading::ListBuckets, "")).await.is_ok_and(|answer| is_seaweedfs(answer.headers()))
+        {
             row.listing = ListingStyle::Folders;
         }
         Ok(Probed { row, doubt: Some(doubt), clock_offset_millis: service.clock_offset_millis() })
@@ -77,7 +82,7 @@ impl Probe<'_> {
 
     async fn try_style(&self, row: RemoteRow, place: &str) -> Result<Probed, String> {
         let (name, prefix) = place.split_once('/').unwrap_or((place, ""));
-        let bucket = row.server(self.context, self.secret)?.bucket(name)?;
+        let bucket = row.server(self.context, self.secret, self.cluster)?.bucket(name)?;
         let listing = listing_style(&bucket, prefix).await.map_err(|error| with_advice(&error))?;
         let row = RemoteRow { listing, region: bucket.region(), ..row };
         Ok(Probed { row, doubt: None, clock_offset_millis: bucket.clock_offset_millis() })
@@ -85,8 +90,12 @@ impl Probe<'_> {
 }
 
 async fn listing_style(bucket: &RemoteBucket, prefix: &str) -> Result<ListingStyle, CallError> {
-    let first =
-        || Call::new(Method::GET, "").query("encoding-type", "url").query("max-keys", "1").query("prefix", prefix);
+    let first = || {
+        Call::read(Reading::ListObjects, "")
+            .query("encoding-type", "url")
+            .query("max-keys", "1")
+            .query("prefix", prefix)
+    };
     let answer = match bucket.send(&first().query("list-type", "2")).await {
         Err(error) if error.has_status(400) || error.has_status(501) => bucket.send(&first()).await?,
         answer => answer?,
@@ -99,7 +108,7 @@ async fn listing_style(bucket: &RemoteBucket, prefix: &str) -> Result<ListingSty
     // A proxy replaces the header `Server`, but not the headers that SeaweedFS gives each object.
     if !matches!(header_text(answer.headers(), "server"), Some("MinIO" | "AmazonS3"))
         && let Some(key) = page.child("Contents").and_then(|object| form_decode(object.exact("Key")).ok())
-        && let Ok(head) = bucket.open(&Call::new(Method::HEAD, &String::from_utf8_lossy(&key))).await
+        && let Ok(head) = bucket.open(&Call::read(Reading::HeadObject, &String::from_utf8_lossy(&key))).await
         && is_seaweedfs(head.headers())
     {
         return Ok(ListingStyle::Folders);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_encryption::KeyRing;
 use cairn_http_client::OutboundAllow;
-use cairn_remotes::{ListQuery, Remotes, printable};
+use cairn_remotes::{ListQuery, Remotes, StorePin, printable};
 use cairn_runtime::{Context, boxed};
 use cairn_types::record::{record, record_choice};
 
@@ -27,6 +27,8 @@ record! {
     pub struct S3Address {
         1 => pub remote: String,
         2 => pub bucket: String,
+        /// The store that must answer. From format 3 on, `start` or the next pass sets it.
+        40 => pub pin: Option<StorePin>,
     }
 }
 
@@ -76,10 +78,11 @@ impl SourceAddress {
         Ok(Self::Web(format!("{}{}/", url.server(), url.path().trim_end_matches('/'))))
     }
 
-    /// Returns whether both addresses name one source, perhaps with different secrets.
+    /// Returns whether both addresses name one source, perhaps with different secrets or pins.
     pub fn is_same_place(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::HttpList(one), Self::HttpList(other)) => one.place == other.place,
+            (Self::S3(one), Self::S3(other)) => one.remote == other.remote && one.bucket == other.bucket,
             _ => self == other,
         }
     }
@@ -140,7 +143,8 @@ impl Sources {
             SourceAddress::HttpList(list) => {
                 // The lines of a file are the administrator's. Those of a list with a URL are chosen by its server.
                 let is_served = !list.wrapped_url.is_empty();
-                let client = WebClient::new(context, is_served.then(|| self.outbound_allow.clone()));
+                let client = WebClient::new(context, is_served.then(|| self.outbound_allow.clone()))
+                    .called_by(remotes.cluster());
                 Arc::new(UrlList::new(context, self.list_file(list)?, client))
             }
             SourceAddress::Web(url) => Arc::new(WebOrigin::new(context, Url::parse(url).map_err(unavailable)?)),
@@ -183,7 +187,8 @@ impl Sources {
         }
         let url = self.key.unwrap(&[list.place.as_bytes()], &list.wrapped_url).map_err(unavailable)?;
         let url = Url::parse(&String::from_utf8_lossy(&url)).map_err(unavailable)?;
-        Ok(ListFile::Web { client: Box::new(WebClient::new(&self.context, None)), url })
+        let client = WebClient::new(&self.context, None).called_by(self.remotes.cluster());
+        Ok(ListFile::Web { client: Box::new(client), url })
     }
 }
 

@@ -9,9 +9,11 @@ use base64::engine::general_purpose::STANDARD;
 use cairn_http_client::{
     AnswerBody, Endpoint, HttpClient, HttpError, Origin, OutboundAllow, RequestBody, Reuse, Trust,
 };
+use cairn_remotes::LoopMark;
 use cairn_remotes::limits::READ_TIMEOUTS;
 use cairn_remotes::{Extent, ObjectHead};
 use cairn_runtime::{Context, boxed};
+use cairn_types::ClusterId;
 use futures::{StreamExt, TryStreamExt, stream};
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use parking_lot::Mutex;
@@ -26,6 +28,7 @@ pub(crate) type Answer = Response<AnswerBody>;
 pub(crate) struct WebClient {
     context: Context,
     trust: Trust,
+    sender: Option<ClusterId>,
     /// `None` if an administrator has chosen the server.
     allowed: Option<OutboundAllow>,
     servers: Mutex<BTreeMap<String, Arc<HttpClient>>>,
@@ -54,11 +57,12 @@ impl WebRequest {
         self.header("range", format!("bytes={}-{}", range.start, range.end.saturating_sub(1)))
     }
 
-    fn build(&self) -> Result<Request<RequestBody>, SourceError> {
+    fn build(&self, sender: Option<ClusterId>) -> Result<Request<RequestBody>, SourceError> {
         let mut request = Request::builder().method(&self.method).uri(self.url.target());
-        // A gateway does not pass a request with this `CDN-Loop` (RFC 8586) on to its own origin.
-        request =
-            request.header("user-agent", "cairn").header("accept-encoding", "identity").header("cdn-loop", "cairn");
+        request = request.header("user-agent", "cairn").header("accept-encoding", "identity");
+        if let Some(mark) = (LoopMark { is_last_hop: true, cluster: sender, expects_other: false }).header_value() {
+            request = request.header(LoopMark::HEADER, mark);
+        }
         if let Some(login) = self.url.login() {
             request = request.header("authorization", format!("Basic {}", STANDARD.encode(login)));
         }
@@ -72,11 +76,22 @@ impl WebRequest {
 
 impl WebClient {
     pub(crate) fn new(context: &Context, allowed: Option<OutboundAllow>) -> Self {
-        Self { context: context.clone(), trust: Trust::SystemAnd(Vec::new()), allowed, servers: Mutex::default() }
+        Self {
+            context: context.clone(),
+            trust: Trust::SystemAnd(Vec::new()),
+            sender: None,
+            allowed,
+            servers: Mutex::default(),
+        }
     }
 
     pub(crate) fn trusting(self, trust: Trust) -> Self {
         Self { trust, ..self }
+    }
+
+    /// Names `cluster` as the sender of each request, so that its migrating buckets refuse them.
+    pub(crate) fn called_by(self, cluster: ClusterId) -> Self {
+        Self { sender: Some(cluster), ..self }
     }
 
     /// Returns the answer, whatever its status is.
@@ -84,9 +99,9 @@ impl WebClient {
     pub(crate) async fn send(&self, request: &WebRequest) -> Result<Answer, SourceError> {
         let unreachable = |cause| SourceError::Unavailable(format!("{}: {cause}", request.url.server()));
         let client = self.client_of(request.url.server()).map_err(unreachable)?;
-        let answer = match client.send(request.build()?).await {
+        let answer = match client.send(request.build(self.sender)?).await {
             // A server may close an idle connection just when it is used again.
-            Err(HttpError::Broken(_)) => client.send(request.build()?).await,
+            Err(HttpError::Broken(_)) => client.send(request.build(self.sender)?).await,
             answer => answer,
         };
         answer.map_err(|error| unreachable(error.to_string()))

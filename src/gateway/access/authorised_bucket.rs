@@ -43,6 +43,7 @@ pub(crate) use self::when_found::{Admitted, AdmittedReply, Symlinks, WhenFound};
 use cairn_model::buckets::{Bucket, Freshness, Moment, QualifiedName};
 
 use super::missing_object::{marker_error, name_missing_key};
+use super::own_cluster::refuse_own_cluster;
 use super::right::{Right, ServedIn};
 use super::ruling::{TargetState, decide_right, is_allowed_by_ram, require_allowed};
 use crate::request::{CallFailure, Exchange, account_number, catalog_failed};
@@ -302,10 +303,12 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
 /// `NoSuchBucket`; `AccessDenied` if the bucket's account is disabled.
 pub(crate) async fn look_up(exchange: &Exchange, name: &QualifiedName, since: Moment) -> Result<Arc<Bucket>, S3Error> {
     let mut bucket = find_bucket(exchange, name, since).await?;
-    if bucket.account().require_open().is_err() {
-        // The cached bucket may be gone, and its name may belong to another account.
+    let refuse_own = |bucket: &Bucket| refuse_own_cluster(&exchange.gateway, &exchange.facts.parts.headers, bucket);
+    if bucket.account().require_open().is_err() || refuse_own(&bucket).is_err() {
+        // The cached bucket may be gone, and its name may belong to another account. Its migration may have ended.
         bucket = Box::pin(find_bucket(exchange, name, exchange.began)).await?;
         bucket.account().require_open()?;
+        refuse_own(&bucket)?;
     }
     Ok(bucket)
 }

@@ -21,7 +21,7 @@ use super::incoming::{Arrival, AuthorisedRequest, IncomingRequest};
 use super::large_answer::reserve;
 use super::report::KnownCaller;
 use super::visit::SiteHost;
-use crate::access::{Access, condition_keys_of};
+use crate::access::{Access, condition_keys_of, refuse_misdirected};
 use crate::operations::{Serve, serve_preflight, serve_sts};
 use crate::request::{Answer, DocumentCheck, DocumentPlan, Reply, Sender, delete_answer_bytes, read_document};
 
@@ -39,6 +39,7 @@ pub(super) fn dispatch(
         // HTTP/1.1 demands exactly one `Host` header. A request that breaks this rule is refused before all other
         // checks.
         let _host = request_host(&arrival.head())?;
+        refuse_misdirected(arrival.gateway, &arrival.parts.headers)?;
         let mut request = match parsed {
             Ok(request) => request,
             Err(error) => return refuse_unparsed(arrival, error, body).await,

@@ -32,6 +32,7 @@ use super::large_answer::{count_read, recipient};
 use super::metering::Metering;
 use super::minio::{MinioCall, minio_refusal};
 use super::report::{CallerSlot, Report, ReportedBody};
+use crate::access::mark_answer_to_own_cluster;
 use crate::gateway::Gateway;
 use crate::request::{Answer, Caller, Notes, RefusedRequest, RequestId, log_refusal};
 
@@ -150,6 +151,7 @@ pub(super) async fn answer_numbered(
         }
         responder.refuse(&parts, &error, error_format)
     });
+    mark_answer_to_own_cluster(&gateway, &parts.headers, &mut answer);
     if let Some(cors) = cors {
         let namespace = known.and_then(|known| known.namespace.clone());
         // Boxed, so that the futures of requests without an `Origin` stay small.

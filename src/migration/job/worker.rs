@@ -5,30 +5,31 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use cairn_catalog::reply::Refusal;
 use cairn_imports::Importer;
-use cairn_imports::progress::{PassKind, PassState, Stage};
+use cairn_imports::progress::{PassState, Stage};
 use cairn_metadata::{DeletionPermit, MetadataError, NoPermit, record_configuration};
-use cairn_model::buckets::Phase;
-use cairn_runtime::boxed;
 use cairn_runtime::select::{Either, select};
+use cairn_runtime::{Instant, boxed};
 use cairn_sources::{OpenSource, Rates, SourceAddress};
 use cairn_types::BucketId;
 use cairn_types::record::{FieldError, Record};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::source_check::{awaits_source, is_check_due};
+use super::step::{self, Duty, PhaseWork};
 use super::turn::Turn;
 use super::{Crew, Halt, retry_pause};
 use crate::ProofError;
 use crate::buckets::{deadline, load};
 use crate::limits::{
-    BUSY_LOOK_PAUSE, LEADER_WAIT, LOOK_PAUSE, LOOK_PAUSE_PER_BUCKET, RETRY_PAUSE_FIRST, SAMPLE_PAUSE, START_GRACE,
+    BUSY_LOOK_PAUSE, LEADER_WAIT, LOOK_PAUSE, LOOK_PAUSE_PER_BUCKET, RETRY_PAUSE_FIRST, SAMPLE_PAUSE,
+    TROUBLED_SOURCE_CHECK_PAUSE,
 };
 use crate::phases::Attached;
-use crate::progress::{Edit, Ledger, Progress, new_pass};
-use crate::settings::{self, SourceSettings};
-use crate::verify::{Tally, Verifier, VerifyOrder};
+use crate::progress::{Edit, Ledger, Progress};
+use crate::settings::SourceSettings;
+use crate::verify::{Verifier, VerifyOrder};
 
 pub(super) struct Worker {
     crew: Arc<Crew>,
@@ -39,10 +40,14 @@ pub(super) struct Worker {
     turn: Option<OwnedSemaphorePermit>,
     /// Failed steps since the worker last had nothing to do.
     failures: u32,
+    /// The id of the last pass for which the worker has checked who answers at the source's address.
+    checked_pass: u64,
+    /// The time of the next such check between passes.
+    next_search: Option<Instant>,
 }
 
 /// Says when a worker takes its next step.
-enum Next {
+pub(super) enum Next {
     Now,
     /// The step may have changed the bucket's configuration.
     AfterReload,
@@ -58,7 +63,7 @@ pub(super) struct Site {
 
 impl Worker {
     pub(super) fn new(crew: Arc<Crew>, bucket: BucketId) -> Self {
-        Self { crew, bucket, source: None, turn: None, failures: 0 }
+        Self { crew, bucket, source: None, turn: None, failures: 0, checked_pass: 0, next_search: None }
     }
 
     /// Works until the migration has left the bucket.
@@ -114,47 +119,58 @@ impl Worker {
 
     #[boxed]
     async fn step(&mut self, site: &Site) -> Result<Next, Halt> {
-        let (crew, migration, progress) = (&site.crew, &site.attached.migration, site.look().await?);
-        if migration.is_suspended() {
+        let Site { crew, attached } = site;
+        let progress = site.look().await?;
+        if attached.migration.is_suspended() {
             return Ok(Next::After(LOOK_PAUSE));
         }
-        if let Some(next) = site.follow_phase(&progress).await? {
-            return Ok(next);
+        let now = crew.clock().wall();
+        if let Some(work) = step::phase_work(&attached.migration, &progress.control.pass, now) {
+            return site.follow_phase(work).await;
         }
-        let (control, pass) = (&progress.control, &progress.control.pass);
-        let is_paused = migration.paused && (pass.kind != PassKind::Verify || pass.stage == Stage::Idle);
-        let is_paused = is_paused || site.attached.is_disabled().await;
-        let is_resting = pass.stage == Stage::Idle && !progress.is_pass_due(crew.clock().wall());
-        if is_paused || is_resting || control.stopped.is_some() || site.attached.bucket.is_closing {
-            return Ok(Next::After(LOOK_PAUSE));
+        if step::rest(&attached.migration, &progress, now).is_some() {
+            return self.rest(site, &progress).await;
         }
-        if site.permit().await?.is_none() {
+        if !site.may_work().await? {
             return Ok(Next::After(LOOK_PAUSE));
         }
         let Some(source) = self.open_source(site).await? else { return Ok(Next::After(LOOK_PAUSE)) };
-        let (leads, lacks_leader) = (control.leader == crew.me, control.leader.epoch != crew.me.epoch);
-        let is_walking = matches!(pass.stage, Stage::Copying | Stage::Removing) || pass.stage.compares();
-        let can_walk =
-            is_walking && (leads && !control.division.is_complete || !progress.ranges_for(crew.me).is_empty());
-        let can_advance = leads && (!is_walking || progress.open_ranges().is_empty());
-        if !(lacks_leader || can_walk || can_advance) {
-            return Ok(Next::After(BUSY_LOOK_PAUSE));
-        }
+        let Some(duty) = step::duty(&progress, crew.me) else { return Ok(Next::After(BUSY_LOOK_PAUSE)) };
         if self.turn.is_none() {
-            self.turn = Some(crew.turns_of(&migration.source).take().await);
+            self.turn = Some(crew.turns_of(&attached.migration.source).take().await);
             // The list of buckets can be half a second old, and no call to the source should follow a pause.
             return Ok(Next::AfterReload);
         }
-        if lacks_leader {
-            site.take_lead().await?;
-        } else if can_walk {
-            if Turn::new(site.clone(), source, pass.clone()).await?.run(progress).await?.was_cut_short {
-                self.turn = None;
+        let pass = progress.control.pass.clone();
+        if progress.control.leader == crew.me && is_check_due(&progress.control, duty, self.checked_pass) {
+            site.check_source(&pass).await?;
+            self.checked_pass = pass.id;
+        }
+        match duty {
+            Duty::TakeLead => site.take_lead().await?,
+            Duty::Walk => {
+                let turn = Turn::new(site.clone(), source, pass.clone()).await?;
+                let Either::Left(end) = select(turn.run(progress), site.watch_source(&pass)).await;
+                if end?.was_cut_short {
+                    self.turn = None;
+                }
             }
-        } else {
-            return site.advance(&source, &progress).await;
+            Duty::Advance => return site.advance(&source, &progress).await,
         }
         Ok(Next::Now)
+    }
+
+    /// Waits. If a wrong store has answered at the source's address, one replicator keeps looking for the right one.
+    async fn rest(&mut self, site: &Site, progress: &Progress) -> Result<Next, Halt> {
+        let now = site.crew.clock().now();
+        let is_due = self.next_search.is_none_or(|due| now >= due) && site.crew.pass.owns(self.bucket);
+        if is_due && awaits_source(&site.attached.migration, &progress.control) && site.may_work().await? {
+            self.next_search = Some(now + TROUBLED_SOURCE_CHECK_PAUSE);
+            // An outage adds nothing to the reason of the stop.
+            let _ = site.check_source(&progress.control.pass).await;
+            return Ok(Next::AfterReload);
+        }
+        Ok(Next::After(LOOK_PAUSE))
     }
 
     /// Returns `None` if only other replicators can read the source.
@@ -182,6 +198,11 @@ impl Worker {
 impl Site {
     pub(super) fn ledger(&self) -> Ledger<'_> {
         Ledger { epoch: self.crew.me.epoch, ..self.attached.ledger() }
+    }
+
+    /// Returns false while the bucket closes, its account is disabled, or the cluster is in doubt.
+    async fn may_work(&self) -> Result<bool, Halt> {
+        Ok(!self.attached.bucket.is_closing && !self.attached.is_disabled().await && self.permit().await?.is_some())
     }
 
     /// Returns `None` while the cluster is in doubt.
@@ -267,31 +288,24 @@ impl Site {
 
     pub(super) fn verifier(&self, importer: Importer, pass: &PassState) -> Result<Verifier, Halt> {
         let order = VerifyOrder::decode(pass.order.clone()).map_err(unreadable)?;
-        Ok(Verifier::new(importer, self.crew.deliverer.clone(), order))
+        Ok(Verifier::new(importer, self.crew.deliverer.clone(), order).doubting_absences(pass.doubts_absences))
     }
 
-    /// Brings the phase in the bucket's document into line with the progress. Returns `None` if they agree.
+    /// Changes the phase. Only the replicator that owns the bucket does so.
     #[boxed]
-    async fn follow_phase(&self, progress: &Progress) -> Result<Option<Next>, Halt> {
-        let (mut attached, pass) = (self.attached.clone(), &progress.control.pass);
-        let wanted = match (attached.migration.phase, pass.stage) {
-            (Phase::Detaching, _) | (_, Stage::Detaching) | (Phase::Auditing, Stage::Idle) => Phase::Detaching,
-            (Phase::Starting, _) => Phase::Starting,
-            (Phase::Running, _) if pass.is_finishing() => Phase::Finishing,
-            (Phase::Finishing, _) if !pass.is_finishing() => Phase::Running,
-            _ => return Ok(None),
-        };
-        let age = Duration::from_millis(self.crew.clock().wall().0.abs_diff(attached.migration.started.0));
-        if !self.crew.pass.owns(attached.bucket.id) || wanted == Phase::Starting && age < START_GRACE {
-            return Ok(Some(Next::After(BUSY_LOOK_PAUSE)));
+    async fn follow_phase(&self, work: PhaseWork) -> Result<Next, Halt> {
+        let mut attached = self.attached.clone();
+        if !self.crew.pass.owns(attached.bucket.id) {
+            return Ok(Next::After(BUSY_LOOK_PAUSE));
         }
-        let Some(permit) = self.permit().await? else { return Ok(Some(Next::After(LOOK_PAUSE))) };
-        match wanted {
-            Phase::Starting => drop(attached.complete_start(&self.read_settings().await?).await?),
-            Phase::Detaching => attached.finish(&permit).await?,
-            phase => attached.enter(phase).await?,
+        let Some(permit) = self.permit().await? else { return Ok(Next::After(LOOK_PAUSE)) };
+        match work {
+            PhaseWork::AwaitStart => return Ok(Next::After(BUSY_LOOK_PAUSE)),
+            PhaseWork::CompleteStart => drop(attached.complete_start(&self.read_settings().await?).await?),
+            PhaseWork::Enter(phase) => attached.enter(phase).await?,
+            PhaseWork::Detach => attached.finish(&permit).await?,
         }
-        Ok(Some(Next::AfterReload))
+        Ok(Next::AfterReload)
     }
 
     async fn take_lead(&self) -> Result<(), Halt> {
@@ -306,34 +320,15 @@ impl Site {
         Ok(self.ledger().change(&claim).await.map(drop)?)
     }
 
-    /// Moves the pass to its next stage.
-    #[boxed]
-    async fn advance(&self, source: &OpenSource, progress: &Progress) -> Result<Next, Halt> {
-        let (model, clock, pass) = (&self.crew.model, self.crew.clock(), &progress.control.pass);
-        match pass.stage {
-            Stage::Idle => {
-                let next = new_pass(model, PassKind::Copy, Bytes::new());
-                self.change_in(pass, &|progress| progress.begin(next.clone())).await?
-            }
-            Stage::Preparing => {
-                let read = self.read_settings().await?;
-                settings::copy(model, &self.attached.bucket, &self.attached.migration, &read).await?;
-                self.change_in(pass, &|progress| progress.enter(Stage::Copying, clock.wall())).await?
-            }
-            Stage::Copying => self.change_in(pass, &|progress| progress.end_copying(clock.wall())).await?,
-            Stage::Removing => self.change_in(pass, &|progress| progress.end_removing(clock.wall())).await?,
-            Stage::Verifying | Stage::Confirming => self.conclude(source, progress).await?,
-            Stage::Detaching => return Ok(Next::Now),
-        };
-        Ok(Next::AfterReload)
-    }
-
-    async fn read_settings(&self) -> Result<SourceSettings, Halt> {
+    pub(super) async fn read_settings(&self) -> Result<SourceSettings, Halt> {
         self.unless_outdated(SourceSettings::read(&self.crew.model, &self.attached.migration)).await
     }
 
     /// Drops `call` when the configuration changes, so that a source that hangs cannot hide a `cancel`.
-    async fn unless_outdated<T>(&self, call: impl Future<Output = Result<T, ProofError>>) -> Result<T, Halt> {
+    pub(super) async fn unless_outdated<T>(
+        &self,
+        call: impl Future<Output = Result<T, ProofError>>,
+    ) -> Result<T, Halt> {
         let outdated = async {
             while !self.crew.is_outdated(&self.attached) {
                 self.crew.clock().sleep_about(LOOK_PAUSE).await;
@@ -343,29 +338,6 @@ impl Site {
             Either::Left(()) => Err(Halt::Overtaken),
             Either::Right(result) => Ok(result?),
         }
-    }
-
-    /// Writes the summary of a comparison, and decides whether the source is detached.
-    async fn conclude(&self, source: &OpenSource, progress: &Progress) -> Result<Progress, Halt> {
-        let (pass, mut tally, mut files) = (&progress.control.pass, Tally::default(), Vec::new());
-        for (part, state) in (1..=u8::MAX).zip(&progress.ranges) {
-            tally.add(&Tally::decode(state.tally.clone()).map_err(unreadable)?);
-            files.push((part, state.files));
-        }
-        // A comparison can last for hours, and a forgotten client may have written behind its cursors.
-        if pass.stage == Stage::Verifying && pass.is_finishing() && tally.findings.is_empty() {
-            return self.change_in(pass, &|progress| progress.enter(Stage::Confirming, self.crew.clock().wall())).await;
-        }
-        let verifier = self.verifier(self.importer(source).await?, pass)?;
-        let summary = self.unless_outdated(verifier.conclude(&tally, &files)).await?;
-        let proof = Bytes::from(serde_json::to_vec(&summary).expect("a summary has a JSON form"));
-        let decide = |progress: &mut Progress| {
-            let kind = progress.control.pass.kind;
-            let detaches = kind == PassKind::ForcedFinish || kind == PassKind::Finish && summary.equal;
-            (progress.control.proof, progress.control.is_proof_outdated) = (proof.clone(), false);
-            progress.enter(if detaches { Stage::Detaching } else { Stage::Idle }, self.crew.clock().wall());
-        };
-        self.change_in(pass, &decide).await
     }
 }
 

@@ -126,7 +126,7 @@ impl Cluster {
         let settings = Settings::small_for_tests(INLINE as u64, 4 * MIB, 256 * MIB);
         let host = Arc::new(SimpleHost::new(cluster, vec![owner.clone(), shared_account()]));
         let replication = Replication::new(ReplicationParts {
-            remotes: Remotes::new(context.clone(), session.clone(), WrappingKey::new([7; 32].into()).into()),
+            remotes: Remotes::new(context.clone(), session.clone(), WrappingKey::new([7; 32].into()).into(), cluster),
             context: context.clone(),
             objects: Objects::new(context.clone(), session, services, settings),
             cluster,

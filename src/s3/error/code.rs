@@ -115,6 +115,7 @@ error_codes! {
     MetadataConfigurationNotFound 404 "The metadata configuration was not found";
     MetadataTooLarge 400 "Your metadata headers exceed the maximum allowed metadata size";
     MethodNotAllowed 405 "The specified method is not allowed against this resource.";
+    MisdirectedRequest 421 "This cluster has sent the request to another store, and that store's address leads here.";
     MissingContentLength 411 "You must provide the Content-Length HTTP header.";
     MissingRequestBodyError 400 "Request Body is empty";
     MissingSecurityHeader 400 "Your request was missing a required header.";

@@ -41,6 +41,7 @@ FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, OSS, HADOOP, PEER
 # Short scenarios that give `core` a proof of the features whose other tests are in other parts.
 CORE_SCENARIOS = {
     "test_migrate_job.py::test_the_commands_of_the_manual_move_a_bucket_between_two_servers",
+    "test_migrate_core.py",
     "test_console_first_visit.py",
     "test_oss_website.py::test_visitors_get_the_index_and_the_error_page_and_signers_get_the_api",
     "test_oss_acl.py::test_an_application_creates_a_public_bucket[server]",

@@ -3,11 +3,14 @@
 //! Call the `prepare_` functions inside the retry loop, because a reload of the bucket can attach a source. For a
 //! bucket without one, each function here tests one `Option`.
 
-use cairn_catalog::query::{BodyRange, ListedObject, LookupTarget};
-use cairn_imports::through::{Asker, Attributes, Copies, IfMissing, Lookup, Overlay, Purpose, ThroughError};
+use cairn_catalog::query::{BodyRange, ListedObject, ListedVersion, LookupTarget};
+use cairn_imports::through::{
+    Asker, Attributes, Copies, IfMissing, Lookup, Overlay, Purpose, ThroughError, VersionView,
+};
 use cairn_model::buckets::require_writable;
 use cairn_objects::{ListPage, ListRequest, ObjectError, OpenVersion, ReadRequest};
 use cairn_policy::Action;
+use cairn_remotes::LoopMark;
 use cairn_runtime::boxed;
 use cairn_s3::S3ErrorCode;
 use cairn_types::s3::Precondition;
@@ -20,6 +23,9 @@ use crate::access::right::Right;
 use crate::access::ruling::{TargetState, decide_before_tags};
 use crate::request::{CallFailure, SentTarget};
 
+/// Keeps ListObjectVersions to the versions that are stored here: `true` for all, `visible` without the hidden copies.
+const STORED_ONLY: &str = "cairn-stored-only";
+
 impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// Returns the bucket together with its source or origin.
     pub(super) fn overlay(&self) -> Option<Box<Overlay>> {
@@ -28,10 +34,7 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     }
 
     fn asker(&self) -> Asker {
-        // RFC 8586. A proxy may add its own name.
-        let values = self.exchange.facts.parts.headers.get_all("cdn-loop");
-        let mut names = values.iter().flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
-        if names.any(|name| name.trim_ascii() == b"cairn") { Asker::Cairn } else { Asker::Client }
+        if LoopMark::of(&self.exchange.facts.parts.headers).is_last_hop { Asker::Cairn } else { Asker::Client }
     }
 
     /// Reads a missing key by the bucket's mirror rules, which serve only the GET and HEAD requests of clients.
@@ -96,6 +99,31 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         }
     }
 
+    /// Makes one attempt to list versions. During a migration, a page with a successor can be short or empty.
+    pub(crate) async fn list_versions(&self, request: ListRequest) -> Result<ListPage<ListedVersion>, CallFailure> {
+        let stored_only = self.exchange.facts.parts.headers.get(STORED_ONLY).map(|value| value.as_bytes());
+        match (self.migration(), stored_only) {
+            (None, _) | (_, Some(b"true")) => Ok(self.objects().list_versions(&self.view(), request).await?),
+            (Some(overlay), Some(b"visible")) => Ok(overlay.list_versions(request, VersionView::Arrived).await?),
+            (Some(overlay), _) => Ok(overlay.list_versions(request, VersionView::Merged).await?),
+        }
+    }
+
+    pub(crate) async fn renamed_copy(&self, key: &ObjectKey, id: &VersionId) -> Result<Option<VersionId>, CallFailure> {
+        let Some(overlay) = self.migration() else { return Ok(None) };
+        Ok(overlay.renamed_copy(key, id).await?)
+    }
+
+    pub(crate) async fn hidden_remains(
+        &self,
+        key: &ObjectKey,
+        id: &VersionId,
+        removed: bool,
+    ) -> Result<Vec<VersionId>, CallFailure> {
+        let Some(overlay) = self.migration() else { return Ok(Vec::new()) };
+        Ok(overlay.hidden_remains(key, id, removed).await?)
+    }
+
     /// Reads a version that is stored here, without its bytes.
     pub(super) async fn stored_version(
         &self,
@@ -145,8 +173,11 @@ impl AuthorisedBucket {
     /// Opens the version that a write builds on, after copying it.
     #[boxed]
     pub(super) async fn open_copied(&self, lookup: Lookup) -> Result<OpenVersion, CallFailure> {
+        if let Some(overlay) = self.migration() {
+            overlay.prepare_change(&lookup.key, lookup.version_id.clone(), IfMissing::Fails).await?;
+            return Ok(*overlay.open_stored(&lookup).await?);
+        }
         let Lookup { key, version_id, body, .. } = lookup;
-        self.prepare_change(&key, version_id.as_ref(), IfMissing::Fails).await?;
         Ok(self.objects().open(&self.view(), ReadRequest { key, target: version_id.into(), body }).await?)
     }
 

@@ -128,7 +128,12 @@ impl Wiring {
         let services = Arc::new(StorageDirectory::new(context.clone(), Arc::new(NoTransport), nodes));
         let settings = Settings::small_for_tests(INLINE as u64, 4 * MIB, 256 * MIB);
         Replication::new(ReplicationParts {
-            remotes: Remotes::new(context.clone(), session.clone(), WrappingKey::new([7; 32].into()).into()),
+            remotes: Remotes::new(
+                context.clone(),
+                session.clone(),
+                WrappingKey::new([7; 32].into()).into(),
+                self.cluster,
+            ),
             objects: Objects::new(context.clone(), session, services, settings),
             cluster: self.cluster,
             regions: Regions::new(context.clone(), client),
