@@ -1,6 +1,6 @@
 //! Arguments that several admin commands share.
 
-use std::io::IsTerminal as _;
+use std::io::{BufRead as _, IsTerminal as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
@@ -10,6 +10,7 @@ use cairn_model::admin::{AccountReference, InvalidName, UserName};
 use cairn_text::output::OutputFormat;
 use cairn_text::text_file;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use nix::sys::termios::{self, LocalFlags, SetArg, SpecialCharacterIndices};
 
 pub(super) fn endpoint_argument() -> Arg {
     let help = "URL of the admin listener of a gateway or `cairn server`. With --certificates, `status` \
@@ -143,9 +144,36 @@ pub(super) fn optional<T>(
 /// Fails unless the operator types `word`. `purpose` completes the question, as in "take the tier".
 pub(crate) fn ask_for(word: &str, purpose: &str) -> Result<()> {
     anyhow::ensure!(std::io::stdin().is_terminal(), "nothing was changed: run the command in a terminal, or add --yes");
-    eprint!("type \"{word}\" to {purpose}: ");
+    anyhow::ensure!(ask_line(&format!("type \"{word}\" to {purpose}"))? == word, "nothing was changed");
+    Ok(())
+}
+
+/// Returns the line that the operator types.
+pub(crate) fn ask_line(question: &str) -> Result<String> {
+    eprint!("{question}: ");
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;
-    anyhow::ensure!(answer.trim() == word, "nothing was changed");
-    Ok(())
+    Ok(answer.trim().to_owned())
+}
+
+/// Returns a line that the terminal does not show. Ctrl-C ends the line in place of the process, because a signal
+/// would leave the terminal without its echo.
+pub(crate) fn ask_unseen(question: &str) -> Result<String> {
+    let stdin = std::io::stdin();
+    let usual = termios::tcgetattr(&stdin)?;
+    let mut silent = usual.clone();
+    silent.local_flags.remove(LocalFlags::ECHO | LocalFlags::ISIG);
+    silent.control_chars[SpecialCharacterIndices::VEOL as usize] =
+        usual.control_chars[SpecialCharacterIndices::VINTR as usize];
+    termios::tcsetattr(&stdin, SetArg::TCSANOW, &silent)?;
+    eprint!("{question}: ");
+    // A terminal gives one line for each read.
+    let mut input = stdin.lock();
+    let line = input.fill_buf().map(|line| (line.len(), String::from_utf8_lossy(line).into_owned()));
+    termios::tcsetattr(&stdin, SetArg::TCSANOW, &usual)?;
+    eprintln!();
+    let (length, line) = line?;
+    input.consume(length);
+    anyhow::ensure!(line.ends_with('\n') && !line.trim().is_empty(), "nothing was changed");
+    Ok(line.trim().to_owned())
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{Error, Result, ensure};
 use cairn_admin::identity_import::{Export, IdentityLine, IdentityOutcome, ImportIdentity};
+use cairn_admin::remote_identities::ImportRemoteIdentities;
 use cairn_text::output::{OutputFormat, table};
 use cairn_text::text_file;
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -17,16 +18,22 @@ pub(super) fn command() -> Command {
         [
             Arg::new("folder")
                 .value_name("DIR")
-                .required(true)
+                .required_unless_present("remote")
                 .help("the unpacked output of `mc admin cluster iam export`"),
+            option("remote", "REMOTE", "ask this MinIO for the export, in place of DIR").conflicts_with("folder"),
             account_argument(),
-            option("root-user", "NAME", "MinIO's root user, to import its service accounts with rights for S3 only"),
+            root_argument(),
             Arg::new("dry-run").long("dry-run").action(ArgAction::SetTrue).help("print the report, and change nothing"),
         ],
     )
 }
 
-pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+pub(super) fn root_argument() -> Arg {
+    option("root-user", "NAME", "MinIO's root user, to import its service accounts with rights for S3 only")
+}
+
+/// Returns the report, and a note if `--root-user` has no effect.
+fn import_folder(client: &SignedClient, matches: &ArgMatches) -> Result<(Vec<IdentityLine>, Option<String>)> {
     let given = Path::new(required(matches, "folder"));
     ensure!(!given.is_file(), "{} is a file: unpack the export, and name its folder", given.display());
     let folder = Some(given.join("iam-assets")).filter(|inner| inner.is_dir()).unwrap_or_else(|| given.to_owned());
@@ -37,6 +44,26 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
     let lines = export.import(matches.get_one::<String>("root-user").map(String::as_str), &send)?;
     let unused = matches.get_one::<String>("root-user").filter(|name| !export.needs_stand_in(name));
     let note = unused.map(|name| format!("--root-user {name} has no effect: no service account needs that parent.\n"));
+    Ok((lines, note))
+}
+
+fn import_remote(client: &SignedClient, matches: &ArgMatches, remote: &str) -> Result<Vec<IdentityLine>> {
+    let found = client.call(&ImportRemoteIdentities {
+        remote: remote.to_owned(),
+        account: account(matches)?,
+        root_user: matches.get_one("root-user").cloned(),
+        dry_run: matches.get_flag("dry-run"),
+    })?;
+    ensure!(found.is_minio, "the remote '{remote}' is no MinIO, so its users and keys cannot be read");
+    Ok(found.identities)
+}
+
+pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
+    let (lines, note) = match matches.get_one::<String>("remote") {
+        Some(remote) => (import_remote(client, matches, remote)?, None),
+        None => import_folder(client, matches)?,
+    };
+    let dry_run = matches.get_flag("dry-run");
     let ending = if dry_run { "This was a dry run: nothing has changed.\n" } else { "" };
     output.print(&json!({"dry_run": dry_run, "identities": lines}), |_| {
         report(&lines) + note.as_deref().unwrap_or_default() + ending
@@ -54,7 +81,7 @@ fn report(lines: &[IdentityLine]) -> String {
             IdentityOutcome::Disabled => "disabled",
             IdentityOutcome::Skipped => "skipped",
         };
-        [line.kind.to_owned(), line.name.clone(), outcome.to_owned(), line.notes.join("; ")]
+        [line.kind.clone(), line.name.clone(), outcome.to_owned(), line.notes.join("; ")]
     };
     table(["KIND", "NAME", "OUTCOME", "NOTES"], &lines.iter().map(row).collect::<Vec<_>>())
 }

@@ -2,7 +2,11 @@
 
 use cairn_config::size_text;
 use cairn_migration::admin::{MigrationLine, MigrationList, MigrationState};
+use cairn_migration::hidden::HiddenCopies;
+use cairn_migration::verify::Summary;
 use cairn_text::output::{fields, printable, table};
+
+use super::batch::Remarks;
 
 pub(super) const NOTHING_SELECTED: &str = "the source has no version that the prefix and the options select";
 
@@ -12,7 +16,39 @@ pub(super) fn text(list: &MigrationList) -> String {
         [line] => details(line),
         lines => overview(lines),
     };
-    list.notes.iter().fold(body, |text, note| format!("{text}note: {}\n", printable(note)))
+    body + &notes(list)
+}
+
+/// Returns a line for each note. A note that several buckets have is shown once.
+pub(super) fn notes(list: &MigrationList) -> String {
+    let mut general = String::new();
+    let mut remarks = Remarks::default();
+    for note in &list.notes {
+        let of_bucket =
+            note.split_once(": ").filter(|(name, _)| list.migrations.iter().any(|line| line.bucket == *name));
+        match of_bucket {
+            Some((bucket, text)) => remarks.add(bucket, [text.to_owned()]),
+            None => {
+                let line = format!("note: {}\n", printable(note));
+                general += if general.contains(&line) { "" } else { &line };
+            }
+        }
+    }
+    general + &remarks.text("note: ", list.migrations.len())
+}
+
+/// Returns a text such as `3 versions of 2 keys, 1.5 MiB`.
+pub(super) fn hidden_amount(HiddenCopies { keys, versions, bytes }: HiddenCopies) -> String {
+    let counted = |count: u64, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    format!("{} of {}, {}", counted(versions, "version"), counted(keys, "key"), rounded(bytes))
+}
+
+fn hidden(line: &MigrationLine) -> Option<String> {
+    let fate = match line.state {
+        MigrationState::Held => "The source no longer has them. Clients see them while the migration is held",
+        _ => "The source no longer has them. They stay until `finish`",
+    };
+    (line.hidden.versions > 0).then(|| format!("{}. {fate}", hidden_amount(line.hidden)))
 }
 
 pub(super) fn state_word(state: MigrationState) -> String {
@@ -31,19 +67,24 @@ pub(super) fn brief(line: &MigrationLine) -> String {
 fn overview(lines: &[MigrationLine]) -> String {
     let row = |line: &MigrationLine| {
         let (state, failures) = (state_word(line.state), (line.set_aside + line.conflicts).to_string());
-        [line.bucket.clone(), line.source.clone(), state, progress(line), rate(line), time_left(line), failures]
+        let hidden = line.hidden.keys.to_string();
+        [line.bucket.clone(), line.source.clone(), state, progress(line), rate(line), time_left(line), hidden, failures]
     };
     let rows: Vec<_> = lines.iter().map(row).collect();
-    let problem = |line: &MigrationLine| Some(format!("{}: {}\n", line.bucket, printable(line.problem.as_ref()?)));
-    table(["BUCKET", "SOURCE", "STATE", "PROGRESS", "RATE", "TIME LEFT", "FAILURES"], &rows)
-        + &lines.iter().filter_map(problem).collect::<String>()
+    let mut problems = Remarks::default();
+    for line in lines {
+        problems.add(&line.bucket, line.problem.clone());
+    }
+    table(["BUCKET", "SOURCE", "STATE", "PROGRESS", "RATE", "TIME LEFT", "HIDDEN KEYS", "FAILURES"], &rows)
+        + &problems.text("", lines.len())
 }
 
 fn details(line: &MigrationLine) -> String {
     let counted = |count: u64, noun: &str| (count > 0).then(|| format!("{count} {noun}"));
-    let verdict = |is_equal| match is_equal {
+    let verdict = |proof: &Summary| match proof.equal {
         true if line.proof_is_outdated => "outdated",
         true => "equal",
+        false if proof.may_finish() => "its findings are accepted",
         false => "not equal",
     };
     let write_back = match line.write_back {
@@ -64,6 +105,7 @@ fn details(line: &MigrationLine) -> String {
         ("rate", is_in_pass(line).then(|| rate(line))),
         ("time left", is_in_pass(line).then(|| time_left(line))),
         ("copied", Some(format!("{} versions, {}", line.copied_versions, rounded(line.copied_bytes)))),
+        ("hidden", hidden(line)),
         ("removed", counted(line.removed_versions, "versions")),
         ("set aside", counted(line.set_aside, "keys")),
         ("conflicts", counted(line.conflicts, "keys")),
@@ -72,7 +114,7 @@ fn details(line: &MigrationLine) -> String {
         ("started", Some(line.started.clone())),
         ("last pass", line.last_pass_ended.as_ref().map(|at| format!("number {}, ended {at}", line.complete_pass))),
         ("ended", line.ended.clone()),
-        ("proof", line.proof.as_ref().map(|proof| format!("{}, in {}", verdict(proof.equal), proof.report))),
+        ("proof", line.proof.as_ref().map(|proof| format!("{}, in {}", verdict(proof), proof.report))),
     ];
     let present: Vec<_> = all.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?))).collect();
     let mut text = fields(&present);
@@ -124,7 +166,7 @@ fn time_left(line: &MigrationLine) -> String {
 }
 
 /// Formats bytes with one decimal place, such as `1.5 GiB`.
-fn rounded(bytes: u64) -> String {
+pub(super) fn rounded(bytes: u64) -> String {
     match bytes.checked_ilog(1_024).unwrap_or(0) {
         0 => format!("{bytes} B"),
         power => {

@@ -1,10 +1,12 @@
 //! Waits for the replicators. The orders are stored, so Ctrl-C ends only the waiting.
 
-use std::cell::Cell;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
-use cairn_migration::admin::{MigrationLine, MigrationList, MigrationState, RunMigration, ShowMigrations};
+use anyhow::{Result, bail};
+use cairn_migration::admin::{MigrationLine, MigrationList, MigrationState, ShowMigrations};
+use cairn_replication::limits::STATUS_ROWS_MAX;
 use cairn_replication::status::{RouteState, RouteStatus};
 
 use super::status::brief;
@@ -14,49 +16,52 @@ use crate::admin::signed_client::SignedClient;
 const LOOK_PAUSE_MIN: Duration = Duration::from_millis(100);
 const LOOK_PAUSE_MAX: Duration = Duration::from_secs(5);
 
+/// Shortest pause for each bucket, because one look reads the progress of them all.
+const LOOK_PAUSE_PER_BUCKET: Duration = Duration::from_millis(20);
+
 /// Time between two lines of progress.
-const PROGRESS_PAUSE: Duration = Duration::from_secs(5);
+pub(super) const PROGRESS_PAUSE: Duration = Duration::from_secs(5);
 
 /// Time for which the status may be unreadable, as during a restart of the gateway.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Asks for a new pass of each migration, and waits until it is complete or cannot run.
-pub(super) fn for_pass(client: &SignedClient, mut list: MigrationList) -> Result<MigrationList> {
-    for line in list.migrations.iter_mut().filter(|line| !line.state.has_ended()) {
-        *line = only(client.call(&RunMigration { bucket: line.bucket.clone() })?)?;
+/// Waits until each migration has completed a later pass than its line shows, or cannot run one.
+pub(super) fn for_pass(client: &SignedClient, lines: &mut [MigrationLine]) -> Result<()> {
+    let before: BTreeMap<_, _> = lines.iter().map(|line| (line.bucket.clone(), line.pass)).collect();
+    follow(client, lines, &|line, _| {
+        line.complete_pass > before[&line.bucket] || line.state.has_ended() || line.state.needs_resume()
+    })?;
+    // A small bucket may have run into trouble during the hours that a large one took.
+    if lines.len() > 1 {
+        refresh(client, None, lines.iter_mut())?;
     }
-    for line in &mut list.migrations {
-        let before = line.pass;
-        follow(client, line, &|line, _| {
-            line.complete_pass > before || line.state.has_ended() || line.state.needs_resume()
-        })?;
-    }
-    Ok(list)
+    Ok(())
 }
 
-/// Waits until a `finish` or a `verify` has ended, with or without a proof.
+/// Waits until each `finish` or `verify` has ended, with or without a proof.
 pub(super) fn for_verdict(client: &SignedClient, mut list: MigrationList) -> Result<MigrationList> {
     use MigrationState::{Detaching, Finishing, Verifying};
-    for line in &mut list.migrations {
-        follow(client, line, &|line, _| !matches!(line.state, Finishing | Verifying | Detaching))?;
-    }
+    follow(client, &mut list.migrations, &|line, _| !matches!(line.state, Finishing | Verifying | Detaching))?;
     Ok(list)
 }
 
-/// Waits until the earlier changes in a finished migration's bucket have reached the source, or the write-back is
-/// stuck. Returns whether they have. Clients may go on writing, so later changes do not count.
-pub(super) fn for_write_back(client: &SignedClient, line: &mut MigrationLine) -> Result<bool> {
-    let is_written = Cell::new(true);
-    follow(client, line, &|line, waited| {
-        let Some(status) = &line.write_back_status else {
+/// Waits until the earlier changes in the buckets of finished migrations have reached the source, or the write-back is
+/// stuck. Returns the buckets with changes left. Clients may go on writing, so later changes do not count.
+pub(super) fn for_write_back(client: &SignedClient, lines: &mut [MigrationLine]) -> Result<BTreeSet<String>> {
+    let unwritten = RefCell::new(BTreeSet::new());
+    follow(client, lines, &|line, waited| {
+        let Some(status) = line.write_back_status.as_ref().filter(|_| line.state == MigrationState::Finished) else {
             // The rule was disabled before the wait, or during it with changes left.
             return true;
         };
-        is_written.set(has_written(status, waited));
-        is_written.get()
-            || !matches!(status.state, RouteState::CatchingUp | RouteState::Comparing | RouteState::Backfill)
+        if has_written(status, waited) {
+            unwritten.borrow_mut().remove(&line.bucket);
+            return true;
+        }
+        unwritten.borrow_mut().insert(line.bucket.clone());
+        !matches!(status.state, RouteState::CatchingUp | RouteState::Comparing | RouteState::Backfill)
     })?;
-    Ok(is_written.get())
+    Ok(unwritten.into_inner())
 }
 
 /// Returns whether all changes that are older than `age` have reached the source.
@@ -65,7 +70,10 @@ fn has_written(status: &RouteStatus, age: Duration) -> bool {
         // A reason means that changes are missing from the queue, so that only the comparison finds them.
         RouteState::Comparing if status.reason.is_some() => false,
         RouteState::CatchingUp | RouteState::Comparing => {
-            status.lag_versions == 0 || status.set_aside == 0 && status.lag_seconds < age.as_secs_f64()
+            // Each delete is set aside for a moment. The lag covers the first such rows, but none from a comparison.
+            let is_sampled = status.state == RouteState::CatchingUp && status.set_aside <= u64::from(STATUS_ROWS_MAX);
+            let is_lag_known = status.set_aside == 0 || is_sampled && status.lag_seconds > 0.0;
+            status.lag_versions == 0 || is_lag_known && status.lag_seconds < age.as_secs_f64()
         }
         RouteState::InStep | RouteState::Differs => true,
         RouteState::Paused | RouteState::Unreachable => status.catch_up_seconds == Some(0.0),
@@ -82,37 +90,67 @@ pub(super) fn for_proof(client: &SignedClient, list: MigrationList) -> Result<Mi
     }
 }
 
-/// Updates `line` until it `is_over` after the time waited, and shows the progress on standard error.
+/// Updates each line until it `is_over` after the time waited, and shows the progress on standard error.
 fn follow(
     client: &SignedClient,
-    line: &mut MigrationLine,
+    lines: &mut [MigrationLine],
     is_over: &dyn Fn(&MigrationLine, Duration) -> bool,
 ) -> Result<()> {
+    let total = lines.len();
+    let named = lines.first().filter(|_| total == 1).map(|line| line.bucket.clone());
+    let mut pending: Vec<_> = lines.iter_mut().collect();
     let [mut waited, mut shown, mut answered] = [Duration::ZERO; 3];
-    while !is_over(line, waited) {
-        let pause = (waited / 20).clamp(LOOK_PAUSE_MIN, LOOK_PAUSE_MAX);
+    loop {
+        pending.retain(|line| !is_over(line, waited));
+        if pending.is_empty() {
+            return Ok(());
+        }
+        let pause_min = LOOK_PAUSE_MIN.max(LOOK_PAUSE_PER_BUCKET * u32::try_from(total).unwrap_or(u32::MAX));
+        let pause = (waited / 20).max(pause_min).min(LOOK_PAUSE_MAX);
         cairn_process::run_client(async |context| {
             context.clock.sleep(pause).await;
             Ok(())
         })?;
         waited += pause;
-        let had_problem = line.problem.is_some();
-        let said = match client.call(&ShowMigrations { bucket: Some(line.bucket.clone()) }) {
-            Ok(list) => {
-                (*line, answered) = (only(list)?, waited);
-                brief(line)
+        let problems = |lines: &[&mut MigrationLine]| lines.iter().filter(|line| line.problem.is_some()).count();
+        let problems_before = problems(&pending);
+        let said = match refresh(client, named.clone(), pending.iter_mut().map(|line| &mut **line)) {
+            Ok(()) => {
+                answered = waited;
+                progress(&pending, total)
             }
             Err(error) if waited - answered < SILENCE_MAX => format!("cannot read the status: {error}"),
             Err(error) => return Err(error.context("the order is stored, but its state cannot be read")),
         };
-        if waited - shown >= PROGRESS_PAUSE || line.problem.is_some() && !had_problem {
+        if waited - shown >= PROGRESS_PAUSE || problems(&pending) > problems_before {
             eprintln!("{said}");
             shown = waited;
         }
     }
+}
+
+/// Reads the state of `lines` in one call. `named` is their bucket if there is only one.
+fn refresh<'a>(
+    client: &SignedClient,
+    named: Option<String>,
+    lines: impl Iterator<Item = &'a mut MigrationLine>,
+) -> Result<()> {
+    let present = client.call(&ShowMigrations { bucket: named })?.migrations;
+    let mut present: BTreeMap<_, _> = present.into_iter().map(|line| (line.bucket.clone(), line)).collect();
+    for line in lines {
+        *line = present.remove(&line.bucket).unwrap_or_else(|| MigrationLine {
+            state: MigrationState::Cancelled,
+            problem: Some("the bucket was deleted".to_owned()),
+            proof: None,
+            ..line.clone()
+        });
+    }
     Ok(())
 }
 
-fn only(list: MigrationList) -> Result<MigrationLine> {
-    list.migrations.into_iter().next().context("the bucket was deleted")
+/// Names the bucket that has a problem, or else the one with the most time left.
+fn progress(pending: &[&mut MigrationLine], total: usize) -> String {
+    let slowest = pending.iter().max_by_key(|line| (line.problem.is_some(), line.seconds_left));
+    let slowest = slowest.map(|line| brief(line)).unwrap_or_default();
+    if total == 1 { slowest } else { format!("{} of {total} buckets are done. {slowest}", total - pending.len()) }
 }

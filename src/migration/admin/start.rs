@@ -1,12 +1,13 @@
 //! `migration/start`: checks all chosen buckets, and only then creates them and attaches their sources.
 
 use bytes::Bytes;
+use cairn_catalog::format::LOCK_CONSENT_FORMAT;
 use cairn_catalog::query::ListPosition;
 use cairn_imports::progress::Control;
-use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Perform};
-use cairn_model::buckets::{Bucket, Ending, Migration, Phase};
+use cairn_model::buckets::{Bucket, Ending, LockConsent, Migration, Phase};
 use cairn_model::failover::{is_copy, standing};
+use cairn_model::{Model, unfinished_upgrade};
 use cairn_objects::ListRequest;
 use cairn_remotes::BucketIdentity;
 use cairn_replication::remote::{self, Inflow, obstacle_to_migration};
@@ -21,13 +22,14 @@ use super::selection::{AFTER_FINISH, Chosen, Selection, has_same_places, unusabl
 use super::status::{MigrationLine, MigrationList, options_of, source_text};
 use crate::ProofError;
 use crate::buckets::{create, name_of};
+use crate::identity;
 use crate::limits::BUCKETS_AT_ONCE;
 use crate::phases::{Attached, rules_of};
-use crate::settings::{self, SourceSettings};
+use crate::settings::{self, Effect, SourceSettings};
 use crate::write_back;
 
 /// A repeat with the same options completes an interrupted start, and otherwise changes only the limits.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, Clone, Default)]
 #[serde(deny_unknown_fields)]
 pub struct StartMigration {
     pub selection: Selection,
@@ -40,6 +42,14 @@ pub struct StartMigration {
     /// The limits apply to each bucket. 0 means no limit.
     pub bytes_per_second: Option<u64>,
     pub requests_per_second: Option<u64>,
+    /// Lets an existing bucket get the source's object lock and default retention, which cannot be undone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accept_effects: bool,
+}
+
+pub(super) struct Examined {
+    settings: SourceSettings,
+    pub(super) effects: Vec<Effect>,
 }
 
 struct Checked {
@@ -58,21 +68,18 @@ impl Perform for StartMigration {
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<MigrationList, AdminError> {
-        let limits = Limits { bytes: self.bytes_per_second, requests: self.requests_per_second }.checked()?;
+        let limits = self.limits()?;
         let (model, mut list, mut checks) = (&by.model, MigrationList::default(), Vec::new());
-        let mut all = self.selection.resolve(by).await?;
-        for chosen in &mut all {
-            chosen.migration.write_back = self.write_back;
-            limits.apply(&mut chosen.migration);
-        }
-        let reasons: Vec<_> = all.iter().map(|chosen| self.reason_to_leave_out(model, chosen)).collect();
+        let all = self.chosen(by).await?;
+        let takes_all = self.selection.names_all_buckets();
+        let reasons: Vec<_> = all.iter().map(|chosen| self.reason_to_leave_out(model, chosen, takes_all)).collect();
         let reasons: Vec<_> = stream::iter(reasons).buffered(BUCKETS_AT_ONCE).try_collect().await?;
         for (chosen, reason) in all.into_iter().zip(reasons) {
             match reason {
                 Some(note) => list.notes.push(note),
                 None => {
                     list.notes.extend(chosen.doubts());
-                    checks.push(check(by, chosen));
+                    checks.push(self.check(by, chosen));
                 }
             }
         }
@@ -89,10 +96,56 @@ impl Perform for StartMigration {
 }
 
 impl StartMigration {
+    fn limits(&self) -> Result<Limits, AdminError> {
+        Limits { bytes: self.bytes_per_second, requests: self.requests_per_second }.checked()
+    }
+
+    /// Returns the buckets, each with the migration that it would get.
+    #[boxed]
+    pub(super) async fn chosen(&self, by: &Administrator) -> Result<Vec<Chosen>, AdminError> {
+        let limits = self.limits()?;
+        let mut all = self.selection.resolve(by).await?;
+        for chosen in &mut all {
+            chosen.migration.write_back = self.write_back;
+            limits.apply(&mut chosen.migration);
+        }
+        Ok(all)
+    }
+
+    #[boxed]
+    async fn check(&self, by: &Administrator, mut chosen: Chosen) -> Result<Checked, AdminError> {
+        let Examined { settings, effects } = examine(by, &chosen).await?;
+        let locks = effects.iter().any(Effect::locks);
+        if locks && !self.accept_effects {
+            let texts: Vec<_> = effects.iter().map(|effect| effect.text.as_str()).collect();
+            return Err(AdminError::Refused(format!(
+                "a migration of {} would lock {} for good: {}. To accept that, add --yes (accept_effects in the admin \
+                 API). Or name another target. Nothing was changed",
+                source_text(&chosen.migration),
+                chosen.name.name.as_str(),
+                texts.join("; ")
+            )));
+        }
+        if chosen.bucket.is_some() && unfinished_upgrade(&by.model, LOCK_CONSENT_FORMAT).await?.is_none() {
+            chosen.migration.lock_consent = Some(if locks { LockConsent::AtStart } else { LockConsent::Never });
+        }
+        if chosen.bucket.as_ref().is_none_or(|bucket| bucket.migration().is_none()) {
+            let target = chosen.bucket.as_ref().map(|bucket| bucket.id);
+            identity::pin_at_start(&by.model, &mut chosen.migration, target).await?;
+        }
+        let doubt = write_back::try_right(&by.model, &chosen.migration).await?;
+        Ok(Checked { chosen, settings, doubt })
+    }
+
     /// Only a start of all buckets leaves some out. A bucket that the operator has named is refused instead.
     #[boxed]
-    async fn reason_to_leave_out(&self, model: &Model, chosen: &Chosen) -> Result<Option<String>, AdminError> {
-        let (name, takes_all) = (chosen.name.name.as_str(), self.selection.names_all_buckets());
+    pub(super) async fn reason_to_leave_out(
+        &self,
+        model: &Model,
+        chosen: &Chosen,
+        takes_all: bool,
+    ) -> Result<Option<String>, AdminError> {
+        let name = chosen.name.name.as_str();
         let present = chosen.bucket.as_ref().and_then(|bucket| bucket.migration());
         let is_repeat = present.is_some_and(|present| present.ending.is_none());
         let left_out = |reason: &str| Ok(Some(format!("{name}: left out, because {reason}")));
@@ -144,8 +197,9 @@ async fn is_emptied(model: &Model, chosen: &Chosen, earlier: &Migration) -> Resu
     Ok(model.objects().list_versions(&bucket.view(), first).await?.entries.is_empty())
 }
 
+/// Fails if the bucket cannot take its migration. Changes nothing on either side.
 #[boxed]
-async fn check(by: &Administrator, chosen: Chosen) -> Result<Checked, AdminError> {
+pub(super) async fn examine(by: &Administrator, chosen: &Chosen) -> Result<Examined, AdminError> {
     let (model, migration) = (&by.model, &chosen.migration);
     let refused = |reason: &dyn std::fmt::Display| {
         AdminError::Refused(format!("cannot migrate {}: {reason}", source_text(migration)))
@@ -188,11 +242,17 @@ async fn check(by: &Administrator, chosen: Chosen) -> Result<Checked, AdminError
             true => refused(&"the source has no bucket of this name (NoSuchBucket)"),
             false => refused(&error),
         })?;
-    if let Some(obstacle) = settings::preview(model, bucket, migration, &settings).await?.obstacle() {
+    let preview = settings::preview(model, bucket, migration, &settings).await?;
+    if let Some(obstacle) = preview.obstacle() {
         return Err(refused(&obstacle));
     }
-    let doubt = write_back::try_right(model, migration).await?;
-    Ok(Checked { chosen, settings, doubt })
+    let mut effects = preview.effects;
+    effects.extend(migration.write_back.then(Effect::write_back));
+    if bucket.migration().is_some() {
+        // A repeat changes only the limits.
+        effects.clear();
+    }
+    Ok(Examined { settings, effects })
 }
 
 fn is_alike(one: &Migration, other: &Migration) -> bool {
@@ -207,7 +267,7 @@ fn words_of(migration: &Migration) -> String {
 }
 
 /// Returns the reason why `bucket` cannot take the migration.
-fn obstacle_in(model: &Model, bucket: &Bucket, new: &Migration) -> Option<String> {
+pub(super) fn obstacle_in(model: &Model, bucket: &Bucket, new: &Migration) -> Option<String> {
     let (name, here) = (name_of(bucket), model.replication().cluster);
     let mut partners = bucket.writer.iter().flat_map(|writer| &writer.partners);
     match bucket.migration() {
@@ -260,8 +320,10 @@ async fn start(model: &Model, checked: Checked, limits: Limits) -> Result<(Migra
         None => Attached::new(model, bucket, migration.clone()).await?,
     };
     let update = |stored: &mut Migration| {
-        // The URL of a list may have a new signature.
-        stored.source = migration.source.clone();
+        // The URL of a list may have a new signature. An S3 source keeps its pin.
+        if !stored.source.is_s3() {
+            stored.source = migration.source.clone();
+        }
         limits.apply(stored);
     };
     attached.change(&update).await?;

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_policy::limits::IDENTITY_POLICY_BYTES_MAX;
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, ready};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -59,15 +61,16 @@ struct ServiceAccount {
 }
 
 /// One line of the report.
-#[derive(Serialize)]
+#[derive(Serialize, Deserialize)]
 pub struct IdentityLine {
-    pub kind: &'static str,
+    pub kind: String,
     pub name: String,
     pub outcome: IdentityOutcome,
     pub notes: Vec<String>,
 }
 
 type Read<'a> = dyn Fn(&str) -> Result<String, String> + 'a;
+type Deliver<'a, 'call, E> = dyn Fn(MinioIdentity) -> BoxFuture<'call, Result<IdentityImported, E>> + Sync + 'a;
 
 impl Export {
     /// `read` returns the text of a file in the export's folder `iam-assets`. Every file must be there: without the
@@ -84,19 +87,31 @@ impl Export {
         })
     }
 
-    /// Passes each identity to `send`, unless it depends on a skipped one. `root_user` is the name of MinIO's root
-    /// user, which the export does not tell.
-    pub fn import<E>(
+    /// Does the same as [`Self::import_with`] for a `send` that blocks.
+    pub fn import<E: Send + 'static>(
         &self,
         root_user: Option<&str>,
-        send: &dyn Fn(MinioIdentity) -> Result<IdentityImported, E>,
+        send: &(dyn Fn(MinioIdentity) -> Result<IdentityImported, E> + Sync),
+    ) -> Result<Vec<IdentityLine>, E> {
+        self.import_with(root_user, &|identity| ready(send(identity)).boxed())
+            .now_or_never()
+            .expect("the import waits only for `send`")
+    }
+
+    /// Passes each identity to `send`, unless it depends on a skipped one. `root_user` is the name of MinIO's root
+    /// user, which the export does not tell.
+    pub async fn import_with<E>(
+        &self,
+        root_user: Option<&str>,
+        send: &Deliver<'_, '_, E>,
     ) -> Result<Vec<IdentityLine>, E> {
         let mut run = Run { send, lines: Vec::new(), arrived: BTreeMap::new() };
         for (name, document) in &self.policies {
             run.import(
                 MinioIdentity::Policy(MinioPolicy { name: name.clone(), document: document.get().to_owned() }),
                 Vec::new(),
-            )?;
+            )
+            .await?;
         }
         for (name, group) in &self.groups {
             let (mut policies, mut notes) = self.policies_of(self.group_mappings.get(name));
@@ -104,17 +119,17 @@ impl Export {
                 notes.push(format!("the group is disabled, so its policies are not attached: {}", policies.join(", ")));
                 policies.clear();
             }
-            run.import(MinioIdentity::Group(MinioGroup { name: name.clone(), policies }), notes)?;
+            run.import(MinioIdentity::Group(MinioGroup { name: name.clone(), policies }), notes).await?;
         }
         for (name, user) in &self.users {
             let (policies, notes) = self.policies_of(self.user_mappings.get(name));
-            let groups = self.groups.iter().filter(|(_, group)| group.members.iter().any(|all| all.contains(name)));
-            let groups = groups.map(|(name, _)| name.clone()).collect();
+            let groups = self.groups_of(name);
             let (secret_key, disabled) = (Some(user.secret_key.clone()), user.status != "enabled");
             run.import(
                 MinioIdentity::User(MinioUser { name: name.clone(), secret_key, disabled, policies, groups }),
                 notes,
-            )?;
+            )
+            .await?;
         }
         if let Some(name) = root_user.filter(|name| self.needs_stand_in(name)) {
             let (name, policies) = (name.to_owned(), vec![ROOT_POLICY.to_owned()]);
@@ -122,19 +137,20 @@ impl Export {
             run.import(
                 MinioIdentity::User(user),
                 vec!["stands in for MinIO's root user: all of S3, and no key".to_owned()],
-            )?;
+            )
+            .await?;
         }
         for (key, account) in &self.service_accounts {
             let (identity, parent) = (account.identity(key), account.parent.as_str());
             if ["ldapUser", "sub", "roleArn"].iter().any(|claim| account.claims.get(claim).is_some()) {
                 run.skip(identity.kind(), key, "its parent signs in through LDAP or OIDC".to_owned());
             } else if self.users.contains_key(parent) || root_user == Some(parent) {
-                run.import(identity, Vec::new())?;
+                run.import(identity, Vec::new()).await?;
             } else {
                 let reason =
                     format!("its parent is not in the export. If that is MinIO's root, add --root-user {parent}");
                 run.skip(identity.kind(), key, reason);
-                run.disable_skipped(identity.disabled_key())?;
+                run.disable_skipped(identity.disabled_key()).await?;
             }
         }
         let of_users = self.user_mappings.keys().chain(self.outside_mappings.keys());
@@ -152,6 +168,11 @@ impl Export {
     /// Returns whether `root_user` has service accounts, and is no user of the export.
     pub fn needs_stand_in(&self, root_user: &str) -> bool {
         !self.users.contains_key(root_user) && self.service_accounts.values().any(|account| account.parent == root_user)
+    }
+
+    fn groups_of(&self, user: &str) -> Vec<String> {
+        let groups = self.groups.iter().filter(|(_, group)| group.members.iter().any(|all| all.contains(user)));
+        groups.map(|(name, _)| name.clone()).collect()
     }
 
     /// Returns the attached policies, and a note for each deleted one. A policy here could have that name.
@@ -200,34 +221,34 @@ impl ServiceAccount {
     }
 }
 
-struct Run<'a, E> {
-    send: &'a dyn Fn(MinioIdentity) -> Result<IdentityImported, E>,
+struct Run<'a, 'call, E> {
+    send: &'a Deliver<'a, 'call, E>,
     lines: Vec<IdentityLine>,
     /// The names that were not skipped, by their kind and their spelling in lower case.
     arrived: BTreeMap<(&'static str, String), String>,
 }
 
-impl<E> Run<'_, E> {
-    fn import(&mut self, identity: MinioIdentity, mut notes: Vec<String>) -> Result<(), E> {
+impl<E> Run<'_, '_, E> {
+    async fn import(&mut self, identity: MinioIdentity, mut notes: Vec<String>) -> Result<(), E> {
         let (kind, name, disabled_key) = (identity.kind(), identity.name().to_owned(), identity.disabled_key());
         if let Some(reason) = self.obstacle(&identity) {
             self.skip(kind, &name, reason);
-            return self.disable_skipped(disabled_key);
+            return self.disable_skipped(disabled_key).await;
         }
-        let imported = (self.send)(identity)?;
+        let imported = (self.send)(identity).await?;
         if imported.outcome != IdentityOutcome::Skipped {
             self.arrived.insert((kind, name.to_lowercase()), name.clone());
         }
         notes.extend(imported.notes);
-        self.lines.push(IdentityLine { kind, name, outcome: imported.outcome, notes });
-        self.disable_skipped(disabled_key)
+        self.lines.push(IdentityLine { kind: kind.to_owned(), name, outcome: imported.outcome, notes });
+        self.disable_skipped(disabled_key).await
     }
 
     /// Disables the identity of the last line if it was skipped, because an earlier import may have created it.
-    fn disable_skipped(&mut self, key: Option<MinioDisabledKey>) -> Result<(), E> {
+    async fn disable_skipped(&mut self, key: Option<MinioDisabledKey>) -> Result<(), E> {
         let skipped = self.lines.last_mut().filter(|line| line.outcome == IdentityOutcome::Skipped);
         let Some((line, key)) = skipped.zip(key) else { return Ok(()) };
-        match (self.send)(MinioIdentity::DisabledKey(key))?.outcome {
+        match (self.send)(MinioIdentity::DisabledKey(key)).await?.outcome {
             IdentityOutcome::Disabled => line.outcome = IdentityOutcome::Disabled,
             IdentityOutcome::Skipped => line.notes.insert(0, "disabled on MinIO, but no key was disabled here".into()),
             IdentityOutcome::Created | IdentityOutcome::Present => {}
@@ -258,7 +279,7 @@ impl<E> Run<'_, E> {
 
     fn skip(&mut self, kind: &'static str, name: &str, reason: String) {
         self.lines.push(IdentityLine {
-            kind,
+            kind: kind.to_owned(),
             name: name.to_owned(),
             outcome: IdentityOutcome::Skipped,
             notes: vec![reason],
