@@ -26,6 +26,9 @@ const SYMLINK_TARGET: &str = "cairn-symlink-target";
 /// The name of the digest of the copy's key and size.
 const KEY_DIGEST: &str = "cairn-key-digest";
 
+/// The name of a value that is present only if the remote has refused attributes. It names their groups.
+pub const LEFT_OUT_METADATA: &str = "cairn-left-out";
+
 /// Tells a bucket from the buckets of all clusters.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BucketIdentity {
@@ -142,7 +145,7 @@ fn key_digest(key: &[u8], size: u64) -> String {
 
 fn strip(user: &mut Vec<(String, Bytes)>) {
     user.retain(|(name, _)| {
-        ![OPAQUE, KEY_DIGEST, SYMLINK_TARGET].contains(&name.as_str()) && !NAMES.contains(&name.as_str())
+        ![OPAQUE, KEY_DIGEST, SYMLINK_TARGET, LEFT_OUT_METADATA].contains(&name.as_str()) && !NAMES.contains(&name.as_str())
     });
 }
 

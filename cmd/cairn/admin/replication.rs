@@ -7,9 +7,10 @@ use std::mem;
 use anyhow::{Result, bail};
 use cairn_regions::admin::RuleOptions;
 use cairn_regions::admin::replication::{
-    AcceptReplication, ChangeReplication, Direction, EnableReplication, ListDirections, ListReplicationFailures,
-    ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList, ReplicationMode, RouteAction,
-    RouteChoice, RouteInfo, RouteList, ShowReplication, VerifyIdentities, VerifyReplication,
+    AcceptReplication, BackupFacts, ChangeReplication, Direction, EnableReplication, ListDirections,
+    ListReplicationFailures, ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList,
+    ReplicationMode, RouteAction, RouteChoice, RouteInfo, RouteList, ShowReplication, VerifyIdentities,
+    VerifyReplication,
 };
 use cairn_replication::compare::{ComparisonOptions, Difference, Progress, Tally};
 use cairn_replication::coverage::{
@@ -43,7 +44,8 @@ pub(super) fn command() -> Command {
             flag("two-way", "let both buckets take writes, and replicate them to each other"),
             flag("one-writer", "replicate both ways, but let the other region refuse writes until a failover")
                 .conflicts_with("two-way"),
-            flag("deletes", "also replicate deletes by version id. Without it, a remote gets no deletes at all"),
+            flag("deletes", "also replicate deletes by version id. A remote then also gets plain deletes"),
+            flag("delete-markers", "send plain deletes to a remote as delete markers, which destroy no copy"),
             Arg::new("prefix")
                 .long("prefix")
                 .value_name("PREFIX")
@@ -143,6 +145,7 @@ fn enabling(route: RouteChoice, matches: &ArgMatches) -> EnableReplication {
         existing: matches.get_flag("existing"),
         prefixes: matches.get_many("prefix").into_iter().flatten().cloned().collect(),
         deletes: matches.get_flag("deletes"),
+        delete_markers: matches.get_flag("delete-markers"),
     };
     EnableReplication { route, mode, options }
 }
@@ -163,8 +166,8 @@ fn enabled_text(enabled: &ReplicationEnabled, deletes: bool) -> String {
         }),
         (!enabled.existing)
             .then(|| "Versions that exist already are left out. To send them, add --existing.".to_owned()),
-        (destination.remote.is_some() && !deletes)
-            .then(|| "Deleted objects stay at the remote. To delete them there too, add --deletes.".to_owned()),
+        destination.remote.is_some().then(|| deletes_text(enabled.backup, deletes).to_owned()),
+        destination.remote.is_some().then(|| encryption_text(enabled)),
         enabled
             .drops_locks
             .then(|| format!("Warning: {destination} has no object lock, so the copies are not locked.")),
@@ -183,6 +186,39 @@ fn enabled_text(enabled: &ReplicationEnabled, deletes: bool) -> String {
         Some(format!("To watch it, run: cairn admin replication status {}", source.bucket)),
     ];
     lines.into_iter().flatten().map(|line| line + "\n").collect()
+}
+
+/// Says what a delete does at a remote. An older server sends no facts, and ignores `--delete-markers`.
+fn deletes_text(backup: Option<BackupFacts>, deletes: bool) -> &'static str {
+    match backup {
+        Some(BackupFacts { has_versioning: false, .. }) if deletes => {
+            "Each delete also destroys the copy at the remote, so a restore cannot undo it."
+        }
+        _ if deletes => {
+            "A delete by version id also destroys the copy at the remote. To send only delete markers, use \
+             --delete-markers in place of --deletes."
+        }
+        Some(BackupFacts { sends_markers: true, .. }) => {
+            "A delete becomes a delete marker at the remote, which keeps every version. Deletes by version id are not \
+             sent."
+        }
+        _ => {
+            "Deleted objects stay at the remote, so a restore brings them back. To mark them as deleted there, add \
+             --delete-markers. To delete them there too, add --deletes."
+        }
+    }
+}
+
+fn encryption_text(ReplicationEnabled { destination, backup, .. }: &ReplicationEnabled) -> String {
+    let there = match backup.and_then(|backup| backup.encrypts) {
+        Some(true) => "encrypts them with its own default key",
+        Some(false) => "has no default encryption",
+        None => "does not show whether it encrypts them",
+    };
+    format!(
+        "Objects with SSE-S3 or SSE-KMS arrive as plain text, and {destination} {there}. Objects with SSE-C are not \
+         sent."
+    )
 }
 
 fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo]) -> String {

@@ -91,6 +91,19 @@ pub struct ReplicationEnabled {
     /// The options of a rule for a remote that the command has replaced by other options.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier_options: Option<String>,
+    /// Set for a destination on a remote.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupFacts>,
+}
+
+/// Says what happens to deletes and to encrypted objects at a remote.
+#[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
+pub struct BackupFacts {
+    /// Whether the rule sends plain deletes.
+    pub sends_markers: bool,
+    pub has_versioning: bool,
+    /// Whether the remote's bucket has a default encryption; `None` if it does not show that setting.
+    pub encrypts: Option<bool>,
 }
 
 /// Allows another region to set up replication with an existing bucket of this cluster. The administrator there can

@@ -320,7 +320,7 @@ impl PeerRegion {
             let opens = settled.writer.region == here && partner.writer.region != here;
             if opens {
                 let (prefixes, deletes) = (settled.prefixes.clone(), settled.returns_removals);
-                let options = RuleOptions { existing: false, prefixes, deletes };
+                let options = RuleOptions { prefixes, deletes, ..RuleOptions::default() };
                 let added = add_return_rule(&self.model, &address.here, &address.there, &options).await;
                 let name = &address.here.name;
                 let has_rule = added.map_err(|error| {

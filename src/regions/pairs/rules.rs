@@ -28,6 +28,9 @@ pub struct RuleOptions {
     pub prefixes: Vec<String>,
     /// Whether a delete by version id is replicated.
     pub deletes: bool,
+    /// Whether a remote gets plain deletes, as delete markers. A region always gets them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub delete_markers: bool,
 }
 
 /// Returns whether the region of `other` may register the two buckets as a pair for failover. A failover can then make
@@ -107,6 +110,7 @@ pub(crate) async fn new_rule(
         existing: options.existing,
         prefixes: options.prefixes.clone(),
         removals: options.deletes,
+        markers: options.delete_markers,
         ..NewRule::default()
     };
     Ok(adopting(model.replication(), bucket, rule).await?)

@@ -1,15 +1,15 @@
 //! Makes the tags and the lock of a copy follow its original, as far as the remote has tags and locks.
 
 use cairn_catalog::rows::{Stamps, VersionRow};
-use cairn_remotes::{CallError, ObjectName};
+use cairn_remotes::{CallError, Fault, ObjectName, Writing};
 use cairn_runtime::boxed;
 use cairn_s3::lock::retention_xml;
 use cairn_s3::tagging::TagSet;
 use cairn_s3::xml::XmlWriter;
 use cairn_types::s3::{Retention, RetentionMode};
 use cairn_types::{UnixMillis, VersionOrder};
-use http::Method;
 
+use super::omissions::LeftOut;
 use super::plan::{Entry, KeyState};
 use super::survey::read_failed;
 use super::{Outbound, failed, unless_missing};
@@ -43,15 +43,23 @@ impl Update {
 }
 
 impl Outbound {
+    /// Sends every update, also after the remote has refused one. Fails with a refusal while the copy lacks an
+    /// attribute, so that the version stays set aside and the status names it.
     #[boxed]
     pub(super) async fn send_attributes(&self, state: &KeyState, version: &VersionRow) -> Result<(), SiteError> {
         let Some(entry) = state.counterpart(version) else { return Ok(()) };
+        let lasting = LeftOut::of(&entry.head).lasting();
+        let mut refusal = lasting.map(|lack| SiteError::refused(reason::DST_ATTRIBUTE_REFUSED, lack));
         for update in self.updates(state, version, entry).await? {
             if update.is_allowed(state, version) {
-                self.update(state.name_of(entry), update).await?;
+                match self.update(state.name_of(entry), update).await {
+                    // A refused lock comes last, and matters most.
+                    Err(refused @ SiteError::Refused(_)) => refusal = Some(refused),
+                    result => result?,
+                }
             }
         }
-        Ok(())
+        refusal.map_or(Ok(()), Err)
     }
 
     /// Returns the updates that `entry` needs. The original of an import gets only the changes of clients.
@@ -68,6 +76,8 @@ impl Outbound {
         tags.sort();
         if follows(stamps.tags) && (is_set(stamps.tags) || !tags.is_empty() || entry.head.tag_count > 0) {
             let present = self.tags(state.name_of(entry)).await.map_err(|error| read_failed(&error))?;
+            // A server that has called the tags invalid may also lack the call that reads them.
+            let present = present.or_else(|| LeftOut::of(&entry.head).has_tags().then(Vec::new));
             updates.extend(present.is_some_and(|present| present != tags).then_some(Update::Tags(tags)));
         }
         if !self.has_locks {
@@ -123,32 +133,31 @@ impl Outbound {
 
     async fn update(&self, name: ObjectName<'_>, update: Update) -> Result<(), SiteError> {
         let permit = self.permit()?;
-        let put =
-            |resource, xml: String| name.change(permit, Method::PUT).query(resource, "").body_with_md5(xml.into());
-        let reason = if matches!(update, Update::Tags(_)) {
-            reason::DST_TAGGING_NOT_PERMITTED
-        } else {
-            reason::DST_OBJECT_LOCKED
-        };
+        let put = |operation, xml: String| name.change(permit, operation).body_with_md5(xml.into());
+        let is_tagging = matches!(update, Update::Tags(_));
         let call = match update {
-            Update::Tags(tags) if tags.is_empty() => name.change(permit, Method::DELETE).query("tagging", ""),
-            Update::Tags(tags) => put("tagging", TagSet::from_stored(tags).to_xml()),
-            Update::LongerRetention(retention) => put("retention", retention_xml(retention)),
+            Update::Tags(tags) if tags.is_empty() => name.change(permit, Writing::DeleteTags),
+            Update::Tags(tags) => put(Writing::PutTags, TagSet::from_stored(tags).to_xml()),
+            Update::LongerRetention(retention) => put(Writing::PutRetention, retention_xml(retention)),
             Update::StricterRetention(retention) => {
-                put("retention", retention_xml(retention)).header(BYPASS_HEADER, "true")
+                put(Writing::PutRetention, retention_xml(retention)).header(BYPASS_HEADER, "true")
             }
             Update::ShorterRetention(retention) => {
                 let xml = retention.map_or_else(|| XmlWriter::new("Retention").finish(), retention_xml);
-                put("retention", xml).header(BYPASS_HEADER, "true")
+                put(Writing::PutRetention, xml).header(BYPASS_HEADER, "true")
             }
             Update::LegalHold(is_held) => {
                 let mut xml = XmlWriter::new("LegalHold");
                 xml.text("Status", if is_held { "ON" } else { "OFF" });
-                put("legal-hold", xml.finish())
+                put(Writing::PutLegalHold, xml.finish())
             }
         };
         match self.remote(0).await.send(&call).await {
-            Err(error) if !error.is_not_implemented() => Err(failed(reason, &error)),
+            Err(error) if is_tagging && (error.fault() == Fault::Refused || error.is_not_implemented()) => {
+                let message = format!("the copy has the bytes, but the remote refuses its tags: {error}");
+                Err(SiteError::refused(reason::DST_TAGGING_NOT_PERMITTED, message))
+            }
+            Err(error) if !error.is_not_implemented() => Err(failed(reason::DST_OBJECT_LOCKED, &error)),
             _ => Ok(()),
         }
     }
@@ -165,7 +174,7 @@ impl Outbound {
         }
         let ends = |retention: Option<Retention>| retention.map(|retention| retention.until.seconds());
         let was_bypassed = ends(row.lock.as_ref().and_then(|lock| lock.retention)) == ends(head.retention);
-        let mut call = name.change(self.permit()?, Method::DELETE);
+        let mut call = name.change(self.permit()?, Writing::DeleteObject);
         if head.retention.is_some_and(|retention| retention.until > self.now())
             && (was_bypassed || state.is_in_hand(order, stamps.retention))
         {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cairn_catalog::rows::{EncryptionMode, VersionName, VersionRow};
 use cairn_encryption::SealingKey;
 use cairn_objects::{ObjectError, OpenVersion};
-use cairn_remotes::{Call, ObjectHead, Payload, Provenance};
+use cairn_remotes::{Call, CallError, ObjectHead, Payload, Provenance, Writing};
 use cairn_runtime::boxed;
 use cairn_runtime::permits::BytePermit;
 use cairn_s3::auth::uri_encode;
@@ -16,8 +16,9 @@ use cairn_s3::checksum::{Md5, Md5Digest};
 use cairn_types::s3::ETagKind;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
-use http::{Method, Response};
+use http::Response;
 
+use super::omissions::{LeftOut, Offer};
 use super::outbound::Replacement;
 use super::plan::{Entry, KeyState};
 use super::send::head_of;
@@ -41,11 +42,10 @@ pub(super) struct Piece {
     _memory: BytePermit,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Tags {
-    Sent,
-    /// For a server that lacks tags.
-    LeftOut,
+/// The answer to the request that has stored a copy.
+pub(super) struct Stored {
+    pub(super) answer: Response<String>,
+    pub(super) left_out: LeftOut,
 }
 
 impl Outbound {
@@ -69,14 +69,15 @@ impl Outbound {
             self.require_room(&state.remote_key).await?;
         }
         let original = self.original(state, row).await?;
-        let answer = match original.parts().await? {
+        let Stored { answer, left_out } = match original.parts().await? {
             Some(parts) => original.put_in_parts(&parts).await?,
             None => original.put_whole().await?,
         };
         if state.entries.is_empty() {
             self.note_folders_of(&state.remote_key);
         }
-        let head = ObjectHead { size: Some(row.facts.size), ..head_of(&answer) };
+        let head =
+            ObjectHead { size: Some(row.facts.size), user: Vec::from_iter(left_out.metadata()), ..head_of(&answer) };
         Ok(Entry {
             stored: self.now(),
             head,
@@ -150,32 +151,37 @@ impl Original<'_> {
     }
 
     #[boxed]
-    async fn put_whole(&self) -> Result<Response<String>, SiteError> {
+    async fn put_whole(&self) -> Result<Stored, SiteError> {
         let piece = self.read(0..self.row.facts.size).await?;
-        let (open, mut tags) = (|| piece.stream(), Tags::Sent);
+        let open = || piece.stream();
+        let mut offer = Offer::whole(&self.row.meta);
         loop {
             let complete =
-                |call| piece.attach(self.describe(call, tags), Payload::Stream { length: piece.length, open: &open });
+                |call| piece.attach(self.describe(call, &offer), Payload::Stream { length: piece.length, open: &open });
             let answer = self
                 .outbound
-                .replace(self.outbound.permit()?, self.replacement(Method::PUT, piece.length), &complete)
+                .replace(self.outbound.permit()?, self.replacement(Writing::PutObject, piece.length), &complete)
                 .await;
             match answer {
-                Err(error) if error.is_not_implemented() && tags == Tags::Sent && !self.row.meta.tags.is_empty() => {
-                    tags = Tags::LeftOut
-                }
-                answer => return answer.map_err(|error| failed(reason::DST_PUT_NOT_PERMITTED, &error)),
+                Ok(answer) => return Ok(Stored { answer, left_out: offer.left_out }),
+                Err(error) => offer = self.offer_after(&offer, &error)?,
             }
         }
     }
 
-    pub(super) fn replacement(&self, method: Method, bytes: u64) -> Replacement<'_> {
-        Replacement { method, key: &self.state.remote_key, expected: self.state.entries.last(), bytes }
+    /// Returns the attributes for another attempt, or else the error.
+    pub(super) fn offer_after(&self, refused: &Offer, error: &CallError) -> Result<Offer, SiteError> {
+        let smaller = refused.after(error, self.state.writes_back.is_some());
+        smaller.ok_or_else(|| failed(reason::DST_PUT_NOT_PERMITTED, error))
+    }
+
+    pub(super) fn replacement(&self, operation: Writing, bytes: u64) -> Replacement<'_> {
+        Replacement { operation, key: &self.state.remote_key, expected: self.state.entries.last(), bytes }
     }
 
     /// Adds the headers of the new object.
-    pub(super) fn describe<'c>(&self, mut call: Call<'c>, tags: Tags) -> Call<'c> {
-        let (meta, mut user) = (&self.row.meta, self.row.meta.user.clone());
+    pub(super) fn describe<'c>(&self, mut call: Call<'c>, offer: &Offer) -> Call<'c> {
+        let (meta, mut user) = (&offer.meta, offer.meta.user.clone());
         let standard = [
             ("content-encoding", &meta.headers.content_encoding),
             ("content-disposition", &meta.headers.content_disposition),
@@ -194,15 +200,13 @@ impl Original<'_> {
             call = call.optional_header(name, value.as_deref().unwrap_or_default());
         }
         self.provenance().write(self.state.remote_key.as_bytes(), self.row.facts.size, &mut user);
-        for (name, value) in user {
+        for (name, value) in user.into_iter().chain(offer.left_out.metadata()) {
             call = call.header(&format!("x-amz-meta-{name}"), value);
         }
-        if tags == Tags::Sent {
-            let pair = |(key, value): &(String, String)| {
-                format!("{}={}", uri_encode(key.as_bytes()), uri_encode(value.as_bytes()))
-            };
-            call = call.optional_header("x-amz-tagging", meta.tags.iter().map(pair).collect::<Vec<_>>().join("&"));
-        }
+        let pair = |(key, value): &(String, String)| {
+            format!("{}={}", uri_encode(key.as_bytes()), uri_encode(value.as_bytes()))
+        };
+        call = call.optional_header("x-amz-tagging", meta.tags.iter().map(pair).collect::<Vec<_>>().join("&"));
         if let Some(retention) = self.outbound.retention_of(self.row).filter(|_| self.outbound.has_locks) {
             call = call.header("x-amz-object-lock-mode", retention.mode.as_str());
             call = call.header("x-amz-object-lock-retain-until-date", retention.until.to_string());

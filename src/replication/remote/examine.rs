@@ -11,6 +11,9 @@ use cairn_types::s3::ETagKind;
 use cairn_types::{DigestBuilder, ObjectKey, VersionId, VersionOrder};
 use futures::TryStreamExt;
 
+use super::attributes::Update;
+use super::headers::different_headers;
+use super::omissions::LeftOut;
 use super::plan::{Entry, InHand, KeyState};
 use super::{Outbound, survey};
 use crate::compare::DifferenceKind;
@@ -112,6 +115,8 @@ impl Outbound {
     pub(crate) async fn examine(&self, key: &ObjectKey, is_deep: bool) -> Result<Examined, SiteError> {
         let mut state = self.survey(key, 0, InHand::new()).await?;
         let (mut found, mut versions) = (planned_deviations(&mut state), 0);
+        let dropped = self.dropped(&mut state).await?;
+        found.retain(|order, _| !dropped.contains(order));
         let hidden = self.explain_hidden(&state).await?;
         for version in &state.versions {
             if !self.shipper.route.selection.selects(key, version) {
@@ -173,12 +178,19 @@ impl Outbound {
                 Err(error) => return Err(error),
             }
         }
-        if is_copy && lacks_metadata(version, entry) {
-            return damaged(DifferenceKind::Different, "the remote has other user metadata");
+        let left_out = LeftOut::of(&entry.head);
+        if is_copy && let Some(reason) = left_out.lasting().or_else(|| explain_metadata(state, version, entry, is_deep))
+        {
+            return Ok(Some(Deviation {
+                cure: Cure::Replace(Some(entry.id().to_owned())),
+                ..deviation(DifferenceKind::Different, &reason)
+            }));
         }
         let updates = self.updates(state, version, entry).await?;
         if updates.iter().any(|update| update.is_allowed(state, version)) {
-            return Ok(Some(Deviation::of(&state.key, version, DifferenceKind::Different, None)));
+            let lacks_tags = left_out.has_tags() && matches!(updates[0], Update::Tags(_));
+            let reason = lacks_tags.then(|| "the copy has the bytes, but the remote refuses its tags".to_owned());
+            return Ok(Some(Deviation::of(&state.key, version, DifferenceKind::Different, reason)));
         }
         let reason = "the remote has other tags or a stronger lock: set them here again to overrule it";
         Ok((!updates.is_empty())
@@ -248,6 +260,16 @@ fn planned_deviations(state: &mut KeyState) -> BTreeMap<VersionOrder, Deviation>
         found.insert(order, deviation);
     }
     found
+}
+
+/// Says how the metadata of a copy differs. A folder object has the type that its server gives it.
+fn explain_metadata(state: &KeyState, version: &VersionRow, entry: &Entry, is_deep: bool) -> Option<String> {
+    if lacks_metadata(version, entry) {
+        return Some("the remote has other user metadata".to_owned());
+    }
+    let names = different_headers(&version.meta.headers, &entry.head.headers);
+    let counts = is_deep && !names.is_empty() && !state.key.as_str().ends_with('/');
+    counts.then(|| format!("the remote has another {}", names.join(" and ")))
 }
 
 /// Compares only plain ASCII values, because servers trim, drop or encode others.

@@ -7,11 +7,10 @@ use cairn_catalog::command::OpenGap;
 use cairn_catalog::rows::{BucketAddress, GapCause, MigrationId, VersioningMode};
 use cairn_metadata::{OutsidePermit, Partner};
 use cairn_remotes::xml::Element;
-use cairn_remotes::{BucketIdentity, Call, CallError, Fault, ListQuery, RemoteBucket, Retry};
+use cairn_remotes::{BucketIdentity, Call, CallError, Fault, ListQuery, RemoteBucket, Retry, Writing};
 use cairn_runtime::boxed;
 use cairn_s3::xml::XmlWriter;
 use cairn_types::BucketId;
-use http::Method;
 
 use super::{address, failed, remote_of};
 use crate::Replication;
@@ -102,15 +101,20 @@ pub struct Prepared {
     pub drops_locks: bool,
     /// Whether a new destination has objects, and no versioning that would keep them.
     pub replaces_objects: bool,
+    pub has_versioning: bool,
+    /// Whether the destination has a default encryption; `None` if it does not show that setting.
+    pub encrypts: Option<bool>,
 }
 
-/// Creates the destination if it is missing, and turns its versioning on if `source` has versioning. The routes
+/// Creates the destination if it is missing, and turns its versioning on if `source` has versioning. A rule that
+/// sends only delete markers `needs_markers`, because without versioning a delete would destroy the copy. The routes
 /// that already lead to a missing destination send their versions again.
 #[boxed]
 pub async fn prepare(
     replication: &Replication,
     source: &LocalBucket,
     destination: &BucketAddress,
+    needs_markers: bool,
 ) -> Result<Prepared, SiteError> {
     let (bucket, settings) = (client_of(replication, destination).await?, &source.row.settings);
     let permit = replication.metadata().permit_outside(&Partner::Remote, replication.deadline()).await?;
@@ -123,27 +127,36 @@ pub async fn prepare(
         creation.map_err(|error| failed(reason::DST_BUCKET_NOT_FOUND, &error))?;
     }
     require_other_bucket(&bucket, source).await?;
-    let needs_versions =
-        settings.versioning == VersioningMode::Enabled || (created && settings.versioning != VersioningMode::Off);
+    let needs_versions = needs_markers
+        || settings.versioning == VersioningMode::Enabled
+        || (created && settings.versioning != VersioningMode::Off);
     if needs_versions && !has_versioning(&bucket).await? {
         let mut xml = XmlWriter::new("VersioningConfiguration");
         xml.text("Status", "Enabled");
-        let call = Call::change(&permit, Method::PUT, "").query("versioning", "").body_with_md5(xml.finish().into());
+        let call = Call::change(&permit, Writing::PutVersioning, "").body_with_md5(xml.finish().into());
         bucket.send(&call).await.map_err(|error| failed(reason::DST_BUCKET_UNVERSIONED, &error))?;
     }
     if created {
         resync(replication, &|other| other == destination).await?;
     }
+    let has_versioning = has_versioning(&bucket).await.unwrap_or(false);
+    if needs_markers && !has_versioning {
+        let message = "--delete-markers needs versioning at the remote, or each delete would destroy its copy";
+        return Err(SiteError::refused(reason::DST_BUCKET_UNVERSIONED, message));
+    }
     let first = ListQuery { max: 1, ..ListQuery::default() };
     let replaces_objects = !created
         && source.route_to(destination).is_none()
         && bucket.list(first, None).await.is_ok_and(|page| !page.entries.is_empty())
-        && !has_versioning(&bucket).await.unwrap_or(false);
-    Ok(Prepared { created, replaces_objects, drops_locks: settings.object_lock && !has_locks(&bucket).await? })
+        && !has_versioning;
+    let encryption = bucket.document("encryption").await.ok();
+    let encrypts = encryption.map(|document| document.is_some_and(|text| text.contains("SSEAlgorithm")));
+    let drops_locks = settings.object_lock && !has_locks(&bucket).await?;
+    Ok(Prepared { created, drops_locks, replaces_objects, has_versioning, encrypts })
 }
 
 async fn create(bucket: &RemoteBucket, permit: &OutsidePermit, has_lock: bool) -> Result<(), CallError> {
-    let mut call = Call::change(permit, Method::PUT, "");
+    let mut call = Call::change(permit, Writing::CreateBucket, "");
     if has_lock {
         call = call.header("x-amz-bucket-object-lock-enabled", "true");
     }

@@ -8,14 +8,14 @@ use cairn_catalog::command::VersionCheck;
 use cairn_catalog::query::Exported;
 use cairn_catalog::rows::{BucketAddress, ReaderId, VersionName};
 use cairn_metadata::{NoPermit, OutsidePermit, Partner};
-use cairn_remotes::{Call, CallError, Fault, Multipart, Payload, RemoteBucket, RemoteError};
+use cairn_remotes::{Call, CallError, Fault, Multipart, Payload, RemoteBucket, RemoteError, Writing};
 use cairn_runtime::boxed;
 use cairn_types::record::{Record, record};
 use cairn_types::{BucketId, Digest128, ObjectKey, VersionOrder};
 use futures::{StreamExt, TryStreamExt, stream};
-use http::{Method, Response};
 
-use super::body::{Original, Tags};
+use super::body::{Original, Stored};
+use super::omissions::{LeftOut, Offer};
 use super::{Outbound, failed, remote_of};
 use crate::Replication;
 use crate::limits::{ARRIVING_UPLOAD_AGE_MAX, PARTS_IN_FLIGHT, REMOTE_PARTS_MAX};
@@ -33,6 +33,8 @@ record! {
         5 => pub id: String,
         /// Digest of the version's stamps and of the length of a part. An upload goes on only while both are the same.
         6 => pub basis: Digest128,
+        /// The mark of an upload that began without some attributes (`omissions.rs`).
+        50 => pub left_out: Option<String>,
     }
 }
 
@@ -86,7 +88,7 @@ async fn abort(replication: &Replication, permit: &OutsidePermit, upload: &OpenU
 }
 
 fn is_gone(error: &CallError) -> bool {
-    error.has_code("NoSuchUpload") || error.fault() == Fault::Missing
+    error.fault() == Fault::Missing
 }
 
 fn put_failed(error: CallError) -> SiteError {
@@ -151,7 +153,7 @@ impl Outbound {
 
 impl Original<'_> {
     #[boxed]
-    pub(super) async fn put_in_parts(&self, parts: &[Range<u64>]) -> Result<Response<String>, SiteError> {
+    pub(super) async fn put_in_parts(&self, parts: &[Range<u64>]) -> Result<Stored, SiteError> {
         let replication = &self.outbound.shipper.replication;
         let basis = Digest128::of(parts[0].end, &self.row.stamps.as_deref().map(Record::encode).unwrap_or_default());
         let (remembered, arrived) = match self.resume(basis).await? {
@@ -167,7 +169,7 @@ impl Original<'_> {
         let open = upload.at(&self.outbound.bucket);
         let complete = |post| open.completion(post, &etags);
         let permit = self.outbound.permit()?;
-        let answer = self.outbound.replace(permit, self.replacement(Method::POST, 0), &complete).await;
+        let answer = self.outbound.replace(permit, self.replacement(Writing::CompleteUpload, 0), &complete).await;
         match &answer {
             Ok(_) => remembered.forget(replication).await?,
             // After a conflict, S3 demands a new upload.
@@ -176,7 +178,10 @@ impl Original<'_> {
             }
             Err(_) => {}
         }
-        answer.map_err(put_failed)
+        Ok(Stored {
+            answer: answer.map_err(put_failed)?,
+            left_out: LeftOut(upload.left_out.clone().unwrap_or_default()),
+        })
     }
 
     /// Returns the open upload of this version, with the ETag of each part that has arrived.
@@ -198,7 +203,7 @@ impl Original<'_> {
         let (mut parts, mut after) = (BTreeMap::new(), 0);
         loop {
             let call = upload.at(&self.outbound.bucket).list_parts().query("part-number-marker", after.to_string());
-            let page = self.outbound.remote(0).await.element(&call, "ListPartsResult").await?;
+            let page = self.outbound.remote(0).await.element(&call).await?;
             for part in &page.children {
                 let number = part.value("PartNumber").and_then(|number| number.parse::<u64>().ok());
                 parts.extend(number.map(|number| (number, part.exact("ETag").to_owned())));
@@ -215,18 +220,22 @@ impl Original<'_> {
     async fn begin(&self, basis: Digest128) -> Result<Remembered, SiteError> {
         let shipper = &self.outbound.shipper;
         let permit = self.outbound.permit()?;
-        let call = |tags| self.describe(Call::change(permit, Method::POST, &self.state.remote_key), tags);
-        let begun = match self.outbound.remote(0).await.begin(call(Tags::Sent)).await {
-            Err(error) if error.is_not_implemented() => self.outbound.remote(0).await.begin(call(Tags::LeftOut)).await,
-            begun => begun,
+        let mut offer = Offer::whole(&self.row.meta);
+        let id = loop {
+            let call = self.describe(Call::change(permit, Writing::CreateUpload, &self.state.remote_key), &offer);
+            match self.outbound.remote(0).await.begin(call).await {
+                Ok(begun) => break begun.id().to_owned(),
+                Err(error) => offer = self.offer_after(&offer, &error)?,
+            }
         };
         let upload = OpenUpload {
             bucket: shipper.source.view.id,
             version: self.name(),
             destination: shipper.route.destination.clone(),
             remote_key: self.state.remote_key.clone(),
-            id: begun.map_err(put_failed)?.id().to_owned(),
+            id,
             basis,
+            left_out: Some(offer.left_out.0).filter(|mark| !mark.is_empty()),
             ..OpenUpload::default()
         };
         let (replication, name) = (&shipper.replication, upload.name());

@@ -56,7 +56,7 @@ pub struct Rule {
 }
 
 /// The rule that `cairn admin replication enable` asks for. Such a rule always replicates delete markers, objects with
-/// KMS keys, and changes to replicas. A remote gets delete markers only with `removals`.
+/// KMS keys, and changes to replicas. A remote gets delete markers only with `markers` or `removals`.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct NewRule {
     pub destination: BucketAddress,
@@ -68,6 +68,8 @@ pub struct NewRule {
     pub prefixes: Vec<String>,
     /// Whether deletes by version id are replicated.
     pub removals: bool,
+    /// Whether a remote gets delete markers even without `removals`.
+    pub markers: bool,
     /// The removed regions whose replicas are sent like the bucket's own versions. See [`crate::coverage::adopting`].
     pub adopted: Vec<ClusterId>,
     pub write_back: Option<WriteBack>,
@@ -165,7 +167,7 @@ impl Rule {
     }
 
     /// A remote gets deletes only if the rule says so, which a rule of the first schema cannot.
-    fn selects_markers(&self) -> bool {
+    pub fn selects_markers(&self) -> bool {
         self.s3.selects_markers() && !(self.is_to_remote() && matches!(self.s3.scope, RuleScope::Prefix(_)))
     }
 
@@ -188,7 +190,7 @@ impl NewRule {
         let name = &self.destination.name;
         let bucket = BucketName::parse(name).map_err(|_| invalid(format!("{name:?} is not a valid bucket name.")))?;
         let remote = remote_of(&self.destination).map(str::to_owned);
-        let markers = remote.is_none() || self.removals;
+        let markers = remote.is_none() || self.markers || self.removals;
         // Parse the ARN now. An invalid ARN would make the stored document unreadable.
         let arn = BucketArn::parse(&BucketArn::new(remote.or(self.region), bucket).to_string())?;
         // S3's document has room for only one prefix. Several prefixes go into `ExtraOptions` instead.

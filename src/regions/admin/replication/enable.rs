@@ -110,6 +110,7 @@ impl Perform for EnableReplication {
             replaces_kms_keys,
             drops_locks: false,
             replaces_objects: false,
+            backup: None,
             earlier_options: None,
         })
     }

@@ -13,7 +13,7 @@ use cairn_types::ConfigVersion;
 use cairn_types::record::Record;
 
 use super::enable::describe_skipped_replicas;
-use super::{ReplicationEnabled, ReplicationMode, RouteChoice};
+use super::{BackupFacts, ReplicationEnabled, ReplicationMode, RouteChoice};
 use crate::pairs::places::{BucketReference, Pair};
 use crate::pairs::rules::{RuleOptions, add_rule, new_rule};
 
@@ -61,8 +61,9 @@ pub(super) async fn enable(
     {
         return Err(AdminError::Refused(obstacle));
     }
-    let Prepared { created, drops_locks, replaces_objects } =
-        remote::prepare(model.replication(), source, there).await?;
+    let Prepared { created, drops_locks, replaces_objects, has_versioning, encrypts } =
+        remote::prepare(model.replication(), source, there, options.delete_markers && !options.deletes).await?;
+    let sends_markers = options.delete_markers || options.deletes;
     add_rule(model, source, rule).await?;
     Ok(ReplicationEnabled {
         source: BucketReference::of(model, &source.address).await?,
@@ -76,6 +77,7 @@ pub(super) async fn enable(
         replaces_kms_keys: false,
         drops_locks,
         replaces_objects,
+        backup: Some(BackupFacts { sends_markers, has_versioning, encrypts }),
         earlier_options: earlier_options.filter(|earlier| Some(earlier) != options_of(&rules, there).as_ref()),
     })
 }
@@ -92,7 +94,8 @@ fn flags_of(rule: &Rule) -> String {
     let switches = [
         rule.options.write_back.is_some().then_some("--write-back"),
         filter.existing.then_some("--existing"),
-        (filter.markers || filter.removals).then_some("--deletes"),
+        filter.removals.then_some("--deletes"),
+        (filter.markers && !filter.removals).then_some("--delete-markers"),
     ];
     let prefixes = filter.prefixes.iter().map(|prefix| format!("--prefix {prefix:?}"));
     let flags: Vec<_> = switches.into_iter().flatten().map(str::to_owned).chain(prefixes).collect();
