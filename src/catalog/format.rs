@@ -98,11 +98,20 @@ pub const TIER_LOSSES_FORMAT: FormatNumber = FormatNumber(3);
 /// From this format on, the row of an object on a tier has its size and version id, and tiers are scrubbed.
 pub const TIER_SCRUB_FORMAT: FormatNumber = FormatNumber(3);
 
+/// From this format on, a write-back counts its deletes, and holds them beyond a limit.
+pub const WRITE_BACK_BRAKE_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a remote or a tier can take its keys from a file.
+pub const CREDENTIALS_FILE_FORMAT: FormatNumber = FormatNumber(3);
+
 /// From this format on, an action on a noncurrent version survives the arrival of a newer version.
 pub const BUSY_KEYS_FORMAT: FormatNumber = FormatNumber(3);
 
 /// From this format on, a version whose bytes are on no archive can count as restored.
 pub const RESTORED_IN_PLACE_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a migration pins the store that answers at its source's address.
+pub const SOURCE_PIN_FORMAT: FormatNumber = FormatNumber(3);
 
 /// The first format in which an account may have a public access block.
 pub const ACCOUNT_BLOCK_FORMAT: FormatNumber = FormatNumber(3);
@@ -124,6 +133,24 @@ pub const DOUBTS_FORMAT: FormatNumber = FormatNumber(3);
 
 /// From this format on, each tier has an owner record, and a version can adopt the beginning of a tier's object.
 pub const TIER_OWNER_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a migration remembers that its bucket existed before, so that no later pass locks the bucket.
+pub const LOCK_CONSENT_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a migration can be a restore from a backup, which copies no setting.
+pub const BACKUP_RESTORE_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, the copy of a version that has left the source of a migration can be marked as hidden.
+pub const HIDDEN_COPIES_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a migration can have a list of keys that its source hides from listings.
+pub const NAMED_KEYS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a migration can leave keys out by patterns.
+pub const EXCLUSION_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, an operator can settle a migration's conflicts, and accept the findings of its report.
+pub const SETTLEMENT_FORMAT: FormatNumber = FormatNumber(3);
 
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.

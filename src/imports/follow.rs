@@ -1,11 +1,10 @@
-//! Lets existing copies follow their source: removes them, or updates their tags, ACL and lock.
+//! Lets existing copies follow their source: updates their tags, ACL and lock.
 
 use cairn_catalog::reply::ImportOutcome;
 use cairn_catalog::rows::{ObjectLock, ObjectMeta, Stamps, VersionRow, VersionState};
-use cairn_metadata::DeletionPermit;
 use cairn_objects::{ArrivingBytes, ImportRequest};
 use cairn_runtime::boxed;
-use cairn_sources::{Entry, ObjectHead, ObjectName, SourceError};
+use cairn_sources::{Entry, ObjectHead};
 use cairn_types::ObjectKey;
 use futures::future::join_all;
 
@@ -14,64 +13,9 @@ use crate::describe::Tags;
 use crate::error::ImportError;
 use crate::importer::Importer;
 use crate::limits::HEADS_AT_ONCE;
-use crate::plan::{Fate, KeySides, RowFate, listed_as};
+use crate::plan::{Fate, KeySides};
 
 impl Importer {
-    /// Removes the copies whose originals are gone, and returns their number. A new listing shows that the source's
-    /// bucket still exists. It is also the only witness for a delete marker, which HEAD calls missing in any case.
-    #[boxed]
-    pub async fn remove(&self, permit: &DeletionPermit, sides: &KeySides) -> Result<u64, ImportError> {
-        if self.plan(sides).removals() == 0 {
-            return Ok(0);
-        }
-        let key = sides.object_key()?;
-        let sides = self.read_key(&key).await?;
-        let (plan, view) = (self.examine(&sides).await?, self.bucket().view());
-        let mut removed = 0;
-        // Oldest first, so that an old version never becomes the latest on its way out.
-        for (row, fate) in sides.rows.iter().zip(plan.rows).rev() {
-            if fate != RowFate::Remove {
-                continue;
-            }
-            // A listing that hides one version proves nothing about the delete markers above it.
-            if !self.is_gone(&key, row, &sides.entries).await? {
-                break;
-            }
-            let outcome =
-                self.model().objects().remove_import(permit, &view, &key, row.order, self.migration().id).await?;
-            removed += u64::from(outcome == ImportOutcome::Removed);
-        }
-        Ok(removed)
-    }
-
-    async fn is_gone(&self, key: &ObjectKey, row: &VersionRow, entries: &[Entry]) -> Result<bool, ImportError> {
-        let Some(key) = self.migration().source_key(key.as_str()) else { return Ok(false) };
-        let listed = listed_as(row);
-        // Only a store with versions is sure to know the id `null`.
-        let has_ids = !listed.id.is_empty() || entries.iter().any(|entry| !entry.id().is_empty());
-        let is_flat = self.migration().latest_only && !self.rules().is_versioned;
-        // A key that the listing hides can have a delete marker above its null version.
-        if !has_ids && entries.is_empty() && self.is_s3() && self.rules().is_versioned {
-            match self.source().head(ObjectName { key: &key, version_id: Some("") }).await {
-                Ok(_) => return Ok(false),
-                Err(error) if error.is_outage() => return Err(error.into()),
-                Err(_) => {}
-            }
-        }
-        match self
-            .source()
-            .head(ObjectName { key: &key, version_id: (has_ids && !is_flat).then_some(&listed.id) })
-            .await
-        {
-            Err(SourceError::Missing) => Ok(true),
-            // The listing makes up the markers of a store that has none, and the store can refuse their ids.
-            Err(SourceError::Refused(_)) => Ok(row.is_marker()),
-            Err(error) => Err(error.into()),
-            // Another null version has taken its place, and its copy has got another id.
-            Ok(_) => Ok(!row.null && listed.id.is_empty() && entries.iter().any(|entry| entry.id().is_empty())),
-        }
-    }
-
     /// Reads the tags, ACL and lock of every copy again. A listing shows no change of these.
     #[boxed]
     pub async fn refresh(&self, sides: &KeySides) -> Result<Vec<SetAside>, ImportError> {
@@ -129,7 +73,7 @@ impl Importer {
         }
         let mut state = VersionState::of(row.clone());
         (state.meta.tags, state.meta.acl, state.meta.lock) = (wanted.tags, acl, wanted.lock);
-        let request = ImportRequest { key: key.clone(), state, imported: *imported, replaces: None };
+        let request = ImportRequest { key: key.clone(), state, imported: *imported, replaces: None, settles: None };
         let outcome = self.model().objects().import(&self.bucket().view(), request, ArrivingBytes::ChangeOnly).await?;
         Ok(outcome == ImportOutcome::Changed)
     }

@@ -45,8 +45,25 @@ pub(crate) const CHANGE_WAIT_MAX: Duration = Duration::from_secs(20);
 /// Longest wait of CopyObject and UploadPartCopy for their source. They send spaces meanwhile, so clients stay.
 pub(crate) const COPY_SOURCE_WAIT_MAX: Duration = Duration::from_secs(3_600);
 
-/// Keys whose outdated copies one gateway removes between two passes: this number, or else this share of the copied
-/// keys. A pass removes as many without the operator.
+/// Age at which a gateway asks again whether a migration is held. So it asks about ten times a second at most, and only
+/// for listings and for keys with a copy that the source lacks.
+pub(crate) const HOLD_AGE_MAX: Duration = Duration::from_millis(100);
+
+/// Longest wait for the root shard in a request that can do without its answer.
+pub(crate) const HOLD_READ_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Time between two requests of one gateway for an early pass in one bucket.
+pub(crate) const LOSS_REPORT_PAUSE: Duration = Duration::from_secs(2);
+
+/// The pause before an early pass is this multiple of the last pass's length, and at least this long. So passes use the
+/// source at most a third of the time.
+pub(crate) const EARLY_PASS_PAUSE_FACTOR: u32 = 2;
+pub(crate) const EARLY_PASS_PAUSE_MIN: Duration = Duration::from_secs(5);
+
+/// Rows that a gateway reads at once while it passes over the hidden copies of a key. Most keys have one.
+pub(crate) const NEWEST_ROWS_PAGE: u32 = 64;
+
+/// Keys whose outdated copies one gateway hides between two passes: this number, or else this share of the copied keys.
 pub(crate) const GATEWAY_REMOVALS_MAX: u64 = 100;
 pub(crate) const GATEWAY_REMOVALS_PERCENT_MAX: u64 = 1;
 
@@ -89,3 +106,6 @@ pub(crate) const LISTING_LOOKUPS_AT_ONCE: usize = 16;
 
 /// Times that one request looks at a key that keeps changing. A delete by id can need three without any change.
 pub(crate) const LOOKS_MAX: usize = 6;
+
+/// Attempts to read a key by both listings while it stays the same. A key that keeps changing shows no contradiction.
+pub(crate) const CROSS_CHECKS_MAX: usize = 3;

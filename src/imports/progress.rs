@@ -11,6 +11,7 @@ use cairn_catalog::query::ListJobPlaces;
 use cairn_catalog::rows::{JobPlaceRow, MigrationId};
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::Model;
+use cairn_remotes::Volume;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{BucketId, ConfigVersion, UnixMillis};
@@ -51,13 +52,22 @@ record_enum! {
 }
 
 record_enum! {
+    /// The operator's choice for the hidden copies.
+    pub enum Disposal {
+        1 => Keep,
+        2 => Free,
+    }
+}
+
+record_enum! {
     /// A pass goes through some of these stages, in this order, and returns to `Idle`.
     pub enum Stage {
         1 => Idle,
         /// The bucket's settings are copied.
         2 => Preparing,
-        /// Versions are copied, and removals are counted.
+        /// Versions are copied, and the copies without an original are counted.
         3 => Copying,
+        /// Those copies are hidden. The stage comes once more before `Detaching`, and then frees them.
         4 => Removing,
         5 => Verifying,
         /// Both sides are listed once more, to find the changes during the comparison.
@@ -79,6 +89,13 @@ record! {
         6 => pub order: Bytes,
         /// The walked amount at up to two recent moments of this stage, oldest first. The rate follows from them.
         7 => pub samples: Vec<(UnixMillis, Amount)>,
+        30 => pub disposal: Option<Disposal>,
+        /// The number of hidden versions that the operator was shown.
+        31 => pub free_up_to: Option<u64>,
+        /// Whether the proof has ended, and the stage `Removing` frees the hidden copies.
+        32 => pub is_freeing: bool,
+        /// Whether hidden copies are findings: the migration is held, and the operator has made no choice.
+        33 => pub doubts_absences: bool,
     }
 }
 
@@ -121,7 +138,7 @@ record! {
     pub struct Findings {
         1 => pub set_aside: u64,
         2 => pub conflicts: u64,
-        /// Keys with a copy that the source no longer lists.
+        /// Keys with a copy that the source no longer lists, and that is not hidden yet.
         3 => pub removals: u64,
         /// Keys that had a copy before the pass.
         4 => pub present: u64,
@@ -129,6 +146,12 @@ record! {
         5 => pub failures: Vec<Failure>,
         /// Prefixes that cover all keys which are set aside, in conflict, or waiting for a removal.
         6 => pub unsettled: Vec<Bytes>,
+        /// All copies that the source no longer lists.
+        30 => pub hidden: Volume,
+        /// The bytes of the copies that `present` counts.
+        31 => pub present_bytes: u64,
+        /// Keys that the source lists.
+        32 => pub listed: u64,
     }
 }
 
@@ -156,7 +179,7 @@ record! {
         /// Sums over the passes before the newest one.
         13 => pub copied: Amount,
         14 => pub removed_versions: u64,
-        /// Keys whose removal waits for the operator.
+        /// The keys of `hidden` while the migration is held, and otherwise 0.
         15 => pub held_removals: u64,
         16 => pub allowed_removals: u64,
         /// The reason why nothing runs until `resume`.
@@ -169,6 +192,14 @@ record! {
         20 => pub is_proof_outdated: bool,
         /// Whether even one removal waits for the operator. Set when a suspended migration is resumed.
         21 => pub holds_all_removals: bool,
+        /// The copies that the source no longer lists, as last counted.
+        30 => pub hidden: Volume,
+        /// The part of them that the operator has accepted with `resume --allow-removals`.
+        31 => pub accepted_losses: Volume,
+        /// Their keys in the last pass that was not held.
+        32 => pub unheld_keys: u64,
+        /// Whether the last `finish` has not detached, because its order did not cover the hidden copies.
+        33 => pub needs_hidden_choice: bool,
     }
 }
 

@@ -7,8 +7,9 @@
 //! Each command runs in a task of its own. Dropping a call loses only the reply.
 
 use cairn_catalog::command::{
-    ArrivalSender, Arrive, ArrivePart, ArrivingBody, ImportVersion, PartState, RemoveImport, SenderAccess,
+    ArrivalSender, Arrive, ArrivePart, ArrivingBody, HideImport, ImportVersion, PartState, RemoveImport, SenderAccess,
 };
+use cairn_catalog::command::{SettleKey, Settlement};
 use cairn_catalog::reply::ImportOutcome;
 use cairn_catalog::rows::{Checksum, Imported, MigrationId, VersionState};
 use cairn_encryption::PartSalt;
@@ -32,6 +33,8 @@ pub struct ImportRequest {
     pub imported: Imported,
     /// The null version that a new null version replaces.
     pub replaces: Option<VersionOrder>,
+    /// The state of the key that an operator overrules with this version.
+    pub settles: Option<Box<Settlement>>,
 }
 
 impl Arrival {
@@ -56,7 +59,7 @@ impl Objects {
         request: ImportRequest,
         bytes: ArrivingBytes<'_>,
     ) -> Result<ImportOutcome, ArrivalError> {
-        let ImportRequest { key, mut state, imported, replaces } = request;
+        let ImportRequest { key, mut state, imported, replaces, settles } = request;
         let entropy = &self.0.context.entropy;
         let (body, held) = match bytes {
             ArrivingBytes::Absent => (ArrivingBody::Absent, None),
@@ -73,7 +76,7 @@ impl Objects {
             }
         };
         let arrive = Arrive { terms: Arrival::of_import(&key).terms(bucket), state, body, ..Arrive::default() };
-        let command = ImportVersion { arrive, imported, replaces, ..ImportVersion::default() };
+        let command = ImportVersion { arrive, imported, replaces, settles, ..ImportVersion::default() };
         Ok(self.0.submit(bucket.key_scope(&key), command, held).await?)
     }
 
@@ -106,6 +109,32 @@ impl Objects {
         upload: UploadId,
     ) -> Result<Vec<PartState>, ObjectError> {
         self.all_parts(&bucket.key_scope(key), upload, None).await
+    }
+
+    /// Sets or removes the mark of a hidden copy.
+    #[boxed]
+    pub async fn hide_import(
+        &self,
+        bucket: &BucketView,
+        key: &ObjectKey,
+        order: VersionOrder,
+        migration: MigrationId,
+        hidden: bool,
+    ) -> Result<ImportOutcome, ObjectError> {
+        let command = HideImport { scope: bucket.key_scope(key), order, migration, hidden, ..HideImport::default() };
+        self.0.submit(bucket.key_scope(key), command, None).await
+    }
+
+    /// Records an operator's choice for a key in conflict. Sets the command's scope.
+    #[boxed]
+    pub async fn settle_key(
+        &self,
+        _permit: &DeletionPermit,
+        bucket: &BucketView,
+        key: &ObjectKey,
+        command: SettleKey,
+    ) -> Result<ImportOutcome, ObjectError> {
+        self.0.submit(bucket.key_scope(key), SettleKey { scope: bucket.key_scope(key), ..command }, None).await
     }
 
     /// Removes a version that `migration` has imported.

@@ -106,6 +106,7 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
         foreign_id: version.foreign_id.clone(),
         latest,
         kind: version.kind,
+        hidden_by: version.hidden_by(),
         restore: version.restore().cloned().map(Box::new),
         facts: version.facts,
         class: version.meta.class,

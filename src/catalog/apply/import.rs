@@ -4,7 +4,7 @@
 //! # Invariants
 //! M1: an import never replaces a version that its migration has not written, and never stands above one. A version
 //! with a tombstone is never created, and a key with any tombstone gets no new latest version. No clock takes part in
-//! these decisions.
+//! these decisions. Only an operator's settlement overrules a client (`settle.rs`).
 
 use cairn_types::VersionOrder;
 use cairn_types::planted::Bug;
@@ -17,8 +17,9 @@ use super::key_edit::{KeyEdit, OldBody, find_older, order_of_id};
 use super::lock::{Bypass, check_removable, weakens_compliance};
 use super::share::Share;
 use super::update::next_stamp;
-use super::{arriving_upload, removal, sender, tombstone};
+use super::{arriving_upload, removal, sender, settle, tombstone};
 use crate::command::{ArrivingBody, ImportVersion, RemoveImport, Replacements, SenderAccess};
+use crate::format::SETTLEMENT_FORMAT;
 use crate::keys::{removal_key, tombstone_key, version_key};
 use crate::limits::ARRIVING_METADATA_BYTES_MAX;
 use crate::reply::{ImportOutcome, Refusal};
@@ -56,7 +57,7 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveI
         return Ok(ImportOutcome::ClientWins);
     }
     check_unlocked(draft, &version)?;
-    let mut edit = KeyEdit::read(draft, scope, VersioningMode::Enabled)?;
+    let mut edit = KeyEdit::read_head(draft, scope, VersioningMode::Enabled)?;
     edit.remove(draft, &mut share, &version, OldBody::Discard)?;
     edit.store(draft, &mut share)?;
     share.store(draft)?;
@@ -79,7 +80,7 @@ fn check_command<S: CatalogRead>(draft: &Draft<'_, S>, command: &ImportVersion) 
 }
 
 /// Refuses if the version has a lock that the source cannot have bypassed.
-fn check_unlocked<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> Result<(), Halt> {
+pub(super) fn check_unlocked<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> Result<(), Halt> {
     let was_set_here = version.stamps.as_ref().is_some_and(|stamps| Stamps::is_by_client(stamps.retention));
     check_removable(version, draft.trusted_now, if was_set_here { Bypass::No } else { Bypass::Governance })
 }
@@ -131,14 +132,22 @@ fn create<S: CatalogRead>(
     command: &ImportVersion,
 ) -> Result<ImportOutcome, Halt> {
     let (terms, scope, state) = (&command.arrive.terms, &command.arrive.terms.scope, &command.arrive.state);
-    let mut edit = KeyEdit::read(draft, scope, terms.versioning)?;
+    let mut edit = KeyEdit::read_head(draft, scope, terms.versioning)?;
     let null = edit.head.as_ref().and_then(|head| head.null).filter(|_| state.null);
     let replaced =
         null.map(|order| draft.required::<VersionRow>(&version_key(scope.bucket, &scope.key, order))).transpose()?;
-    if undoes_delete(draft, share, &edit, command)? {
+    let settles = match &command.settles {
+        Some(settlement) if draft.has_reached(SETTLEMENT_FORMAT)? => Some(settlement),
+        Some(_) | None => None,
+    };
+    let client_wins = match settles {
+        Some(settlement) => !settle::is_as_seen(draft, scope, &edit, settlement)?,
+        None => undoes_delete(draft, share, &edit, command)?,
+    };
+    if client_wins {
         return Ok(ImportOutcome::ClientWins);
     }
-    if !Bug::ImportReplacesWrite.is_planted() {
+    if settles.is_none() && !Bug::ImportReplacesWrite.is_planted() {
         if undoes_write(draft, &edit, command, replaced.as_ref())? {
             return Ok(ImportOutcome::ClientWins);
         }
@@ -152,6 +161,9 @@ fn create<S: CatalogRead>(
     if let Some(replaced) = &replaced {
         check_unlocked(draft, replaced)?;
         edit.remove_replaced(draft, share, replaced, OldBody::Discard)?;
+    }
+    if let Some(settlement) = settles {
+        settle::take_source(draft, share, scope, &mut version, settlement)?;
     }
     // A migration from a backup may bring back a version that was removed before it began.
     removal::erase(draft, share, removal_key(scope.bucket, &scope.key, version.order))?;

@@ -20,7 +20,7 @@ use super::draft::Draft;
 use super::halt::Halt;
 use super::lock::{Bypass, check_removable};
 use super::share::Share;
-use super::{removal, runs, tier_objects, tombstone};
+use super::{hidden_import, removal, runs, tier_objects, tombstone};
 use crate::command::KeyScope;
 use crate::format::{MIGRATION_FORMAT, OBJECT_KINDS_FORMAT};
 use crate::keys::{
@@ -51,12 +51,37 @@ pub(super) struct KeyEdit {
     before: Option<HeadRow>,
     /// The head with the command's changes.
     pub(super) head: Option<HeadRow>,
+    shown: Shown,
+}
+
+/// The version on which conditions, appends and renames build.
+enum Shown {
+    Latest,
+    /// The latest version is a hidden copy.
+    Older(Box<VersionRow>),
+    /// All versions are hidden copies.
+    Nothing,
 }
 
 impl KeyEdit {
+    /// Reads the head row, and passes over the hidden copies of a migration.
+    pub(super) fn read<S: CatalogRead>(
+        draft: &Draft<'_, S>,
+        scope: &KeyScope,
+        versioning: VersioningMode,
+    ) -> Result<Self, ReadError> {
+        let mut edit = Self::read_head(draft, scope, versioning)?;
+        if let Some(head) = edit.before.as_ref().filter(|head| hidden_import::skips_latest(scope, head)) {
+            let latest = draft.required(&version_key(scope.bucket, &scope.key, head.latest))?;
+            let shown = hidden_import::latest_shown(draft.state, scope, latest)?;
+            edit.shown = shown.map_or(Shown::Nothing, |version| Shown::Older(Box::new(version)));
+        }
+        Ok(edit)
+    }
+
     /// Reads the head row. Skips the table `MarkedHead` if versioning was never on, because the key then has no delete
     /// markers.
-    pub(super) fn read<S: CatalogRead>(
+    pub(super) fn read_head<S: CatalogRead>(
         draft: &Draft<'_, S>,
         scope: &KeyScope,
         versioning: VersioningMode,
@@ -67,12 +92,23 @@ impl KeyEdit {
                 find_head(draft.state, scope.bucket, &scope.key)?
             }
         };
-        Ok(Self { bucket: scope.bucket, key: scope.key.clone(), versioning, before: head.clone(), head })
+        Ok(Self {
+            bucket: scope.bucket,
+            key: scope.key.clone(),
+            versioning,
+            before: head.clone(),
+            head,
+            shown: Shown::Latest,
+        })
     }
 
     /// Returns the latest version's ETag, size and time, for checking preconditions.
     pub(super) fn current(&self) -> Option<CurrentVersion<'_>> {
-        CurrentVersion::latest(self.before.as_ref())
+        match &self.shown {
+            Shown::Latest => CurrentVersion::latest(self.before.as_ref()),
+            Shown::Older(version) => CurrentVersion::version(version),
+            Shown::Nothing => None,
+        }
     }
 
     /// Returns whether a delete of the key must leave a delete marker.
@@ -112,6 +148,7 @@ impl KeyEdit {
         (version.replica, version.stamps, version.first_tags) = (None, None, None);
         (version.first_class, version.superseded, version.foreign_id, version.imported) = (None, None, None, None);
         version.written = (share.row.keeps_tombstones && version.order.time > draft.now.0).then_some(draft.now);
+        version.settled = None;
         version.unversioned = self.versioning == VersioningMode::Excluded;
         // Each append changes the order, so the id cannot be the order.
         if version.kind == VersionKind::Appendable && !version.null && draft.has_reached(OBJECT_KINDS_FORMAT)? {
@@ -224,7 +261,11 @@ impl KeyEdit {
 
     /// Returns the latest version; `None` if it is a delete marker or the key has no version.
     pub(super) fn latest_object<S: CatalogRead>(&self, draft: &Draft<'_, S>) -> Result<Option<VersionRow>, ReadError> {
-        let head = self.before.as_ref().filter(|head| !head.is_marked());
+        let head = match &self.shown {
+            Shown::Latest => self.before.as_ref().filter(|head| !head.is_marked()),
+            Shown::Older(version) => return Ok((!version.is_marker()).then(|| VersionRow::clone(version))),
+            Shown::Nothing => None,
+        };
         head.map(|head| draft.required(&version_key(self.bucket, &self.key, head.latest))).transpose()
     }
 

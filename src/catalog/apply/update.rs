@@ -14,6 +14,7 @@ use cairn_types::s3::VersionSelector;
 use super::conditions::{CurrentVersion, check_precondition};
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
+use super::hidden_import::latest_shown;
 use super::key_edit::{find_by_id, find_head};
 use super::lock::{Bypass, check_removable, set_both_retentions, set_retention};
 use super::publish::version_name;
@@ -66,7 +67,10 @@ fn find<S: CatalogRead>(draft: &Draft<'_, S>, command: &UpdateVersion) -> Result
     let head = || find_head(draft.state, scope.bucket, &scope.key);
     match &command.target {
         VersionSelector::Latest => match head()? {
-            Some(head) => Ok(draft.required(&key(head.latest))?),
+            Some(head) => match latest_shown(draft.state, scope, draft.required(&key(head.latest))?)? {
+                Some(version) => Ok(version),
+                None => refuse(Refusal::NoSuchKey),
+            },
             None => refuse(Refusal::NoSuchKey),
         },
         VersionSelector::Null => match head()?.and_then(|head| head.null) {

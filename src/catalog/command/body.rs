@@ -16,7 +16,7 @@ use super::identity::{
     ChangeIdentities, DeleteAccessKey, DeleteAccount, DeleteUser, NoteKeyUse, PutAccessKey, PutAccount,
     PutIdentityDocument, PutUser,
 };
-use super::import::{ImportVersion, KeepTombstones, RemoveImport};
+use super::import::{HideImport, ImportVersion, KeepTombstones, RemoveImport};
 use super::job::{OrderJob, PutJobPlace, ReportJob};
 use super::lifecycle::{ChangeClasses, ExpireUploads, ExpireVersions};
 use super::members::{
@@ -29,6 +29,7 @@ use super::object::{AppendObject, DeleteObject, PublishVersion, RenameObject, Re
 use super::quota::{GiveSlice, NameOwner, OpenSlice, TakeSlice};
 use super::region::{PutRegionDocument, ReportReplicator};
 use super::session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
+use super::settle::SettleKey;
 use super::tier_list::{DeleteTier, NoteTierScrub, PutTier, StampTier};
 use super::tiered::{
     AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, EndLostRestore, NoteTierLoss,
@@ -653,5 +654,17 @@ commands! {
             shard: Data, session: Required, format: MIGRATION_FORMAT, roles: [Gateway],
             adds_data: false, changes_context: false, checks_objects: false,
             reply: (), handler: tombstone::keep;
+
+        /// Ends the conflict of one key with its source, as an operator has chosen.
+        245 => SettleKey(Box<SettleKey>),
+            shard: Data, session: Required, format: SETTLEMENT_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: ImportOutcome, handler: settle::settle;
+
+        /// Hides a copy whose original has gone, or shows it again.
+        240 => HideImport(Box<HideImport>),
+            shard: Data, session: Required, format: HIDDEN_COPIES_FORMAT, roles: [Gateway],
+            adds_data: false, changes_context: false, checks_objects: false,
+            reply: ImportOutcome, handler: hidden_import::hide;
     }
 }

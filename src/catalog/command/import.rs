@@ -17,6 +17,9 @@ record! {
         /// For a null version: the null version that the sender saw here before it asked the source. So a slow copy
         /// cannot replace a newer one.
         3 => pub replaces: Option<VersionOrder>,
+        /// Set if an operator takes the source's side: the version then wins over the changes of clients that the
+        /// operator has seen. Needs format 3.
+        65 => pub settles: Option<Box<super::Settlement>>,
     }
 }
 
@@ -27,6 +30,18 @@ record! {
         1 => pub scope: KeyScope,
         2 => pub order: VersionOrder,
         3 => pub migration: MigrationId,
+    }
+}
+
+record! {
+    /// Sets or removes the mark of a copy whose original has left the source. A copy gets no mark if it is locked, or if
+    /// a client has changed its tags or ACL. The mark is not replicated.
+    pub struct HideImport {
+        1 => pub scope: KeyScope,
+        2 => pub order: VersionOrder,
+        /// The migration that has made the copy. Any migration may remove a mark.
+        3 => pub migration: MigrationId,
+        4 => pub hidden: bool,
     }
 }
 

@@ -24,6 +24,7 @@ mod object;
 mod quota;
 mod region;
 mod session;
+mod settle;
 mod tier_list;
 mod tiered;
 mod typed;
@@ -54,7 +55,7 @@ pub use identity::{
     ChangeIdentities, DeleteAccessKey, DeleteAccount, DeleteUser, NoteKeyUse, PutAccessKey, PutAccount,
     PutIdentityDocument, PutUser, VersionCheck,
 };
-pub use import::{ImportVersion, KeepTombstones, RemoveImport};
+pub use import::{HideImport, ImportVersion, KeepTombstones, RemoveImport};
 pub use job::{JobOrder, OrderJob, PROCESSES_JOB, PutJobPlace, ReportJob, SWEEP_JOB};
 pub use lifecycle::{
     ChangeClasses, ClassChange, Decision, DueUpload, DueVersion, ExpireUploads, ExpireVersions, HeadPosition,
@@ -72,6 +73,7 @@ pub use object::{
 pub use quota::{GiveSlice, NameOwner, OpenSlice, TakeSlice};
 pub use region::{PutRegionDocument, ReportReplicator};
 pub use session::{CloseSession, Fence, FenceSessions, OpenSession, RenewSession, ResolveBlobs};
+pub use settle::{SeenKey, SettleKey, Settlement};
 pub use tier_list::{DeleteTier, NoteTierScrub, PutTier, StampTier};
 pub use tiered::{
     AdoptTierObject, AdvanceTierObject, BeginTierMove, CopyFromTier, DropTierCopy, EndLostRestore, NoteTierLoss,

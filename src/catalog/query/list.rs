@@ -136,6 +136,8 @@ record! {
         10 => pub restore: Option<Box<RestoreState>>,
         /// The version id, if it comes from another store. `reserved_id` is then its handle. Needs format 2.
         11 => pub foreign_id: Option<ForeignId>,
+        /// The migration that has marked this copy as hidden. Needs format 3.
+        30 => pub hidden_by: Option<crate::rows::MigrationId>,
     }
 }
 

@@ -147,11 +147,11 @@ impl ActionOutcome {
 }
 
 record_enum! {
-    /// The effect of `ImportVersion` or `RemoveImport`.
+    /// The effect of `ImportVersion`, `HideImport` or `RemoveImport`.
     pub enum ImportOutcome {
         1 => Unchanged,
         2 => Created,
-        /// The version has got other tags, another ACL or another lock.
+        /// The version has got other tags, another ACL or another lock, or its mark has changed.
         3 => Changed,
         4 => Removed,
         /// The version is not here, and the command has brought no body.

@@ -2,7 +2,7 @@
 
 use cairn_types::record::record;
 use cairn_types::s3::{ETag, StorageClass};
-use cairn_types::{CanonicalId, VersionOrder};
+use cairn_types::{CanonicalId, ConfigVersion, VersionOrder};
 
 use super::checksum::ChecksumForm;
 use super::import::MigrationId;
@@ -26,6 +26,8 @@ record! {
         8 => pub restore: Option<Box<RestoreState>>,
         /// The migration that imported the latest version. Needs format 2.
         9 => pub migration: Option<MigrationId>,
+        /// The mark of a hidden copy, as in `Imported`. Needs format 3.
+        30 => pub hidden: Option<ConfigVersion>,
     }
 }
 
@@ -64,6 +66,7 @@ impl HeadSummary {
             checksums: version.facts.checksums.iter().map(form).collect(),
             null: version.null,
             migration: version.migration(),
+            hidden: version.hidden_under(),
             restore: version.restore().cloned().map(Box::new),
             ..Self::default()
         }

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use cairn_types::record::{Record as _, record, record_enum};
-use cairn_types::{UnixMillis, VersionOrder};
+use cairn_types::{ConfigVersion, UnixMillis, VersionOrder};
 
 /// The name of the bucket document that describes an unfinished migration.
 pub const SOURCE_DOCUMENT: &str = "source";
@@ -104,6 +104,9 @@ record! {
         3 => pub at_source: Option<SourceVersion>,
         /// The time at which a mirror rule made the copy. Lifecycle rules count from then.
         4 => pub fetched: Option<UnixMillis>,
+        /// Set if the source no longer has the version: the bucket's configuration version at the time of the mark.
+        /// Needs format 3.
+        30 => pub hidden: Option<ConfigVersion>,
     }
 }
 
@@ -114,5 +117,7 @@ record! {
         1 => pub deleted: UnixMillis,
         /// The handle of the version's id. Absent for the null version.
         2 => pub id: Option<VersionOrder>,
+        /// Set if an operator has chosen the delete over this version of the source. Needs format 3.
+        65 => pub settled: Option<SourceVersion>,
     }
 }

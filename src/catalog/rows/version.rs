@@ -254,10 +254,13 @@ record! {
         /// Set if the version was copied from another store. Needs format 2.
         20 => pub imported: Option<Box<Imported>>,
         /// The time of a client's write during a migration, if `order` has a later time: the version below it can be
-        /// dated by a source whose clock is ahead. Needs format 2.
+        /// dated by a source whose clock is ahead. Also the time of a settlement's version. Needs format 2.
         21 => pub written: Option<UnixMillis>,
         /// Set if a client has restored the version while its bytes were on no archive. Needs format 3.
         22 => pub restored_in_place: Option<Box<RestoreState>>,
+        /// Set if an operator has chosen this version in a conflict: the latest version that the migration's source had
+        /// then, or an empty one. Needs format 3.
+        65 => pub settled: Option<Box<super::SourceVersion>>,
     }
 }
 
@@ -316,6 +319,25 @@ impl VersionRow {
     /// Returns the migration that imported the version.
     pub fn migration(&self) -> Option<MigrationId> {
         self.imported.as_ref().map(|imported| imported.migration)
+    }
+
+    /// Returns the configuration version under which a migration has marked this copy as hidden.
+    pub fn hidden_under(&self) -> Option<ConfigVersion> {
+        self.imported.as_ref()?.hidden
+    }
+
+    /// Returns whether the version has the mark of a hidden copy. The mark counts only while its migration runs.
+    pub fn is_marked_hidden(&self) -> bool {
+        self.hidden_under().is_some()
+    }
+
+    /// Returns the migration that has marked this copy as hidden.
+    pub fn hidden_by(&self) -> Option<MigrationId> {
+        self.migration().filter(|_| self.is_marked_hidden())
+    }
+
+    pub fn has_tags_or_acl_of_client(&self) -> bool {
+        self.stamps.as_ref().is_some_and(|stamps| Stamps::is_by_client(stamps.tags) || Stamps::is_by_client(stamps.acl))
     }
 
     /// Returns the version id that clients see.

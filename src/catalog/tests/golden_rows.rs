@@ -881,6 +881,11 @@ fn tiered(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Upload
     let restore = RestoreState { in_place: true, expires: UnixMillis(3), ..RestoreState::default() };
     let restored = VersionRow { restored_in_place: Some(Box::new(restore)), ..VersionRow::default() };
     golden.row("version restored in place", version_key(bucket, key, order), restored);
+    let imported = Imported { hidden: Some(ConfigVersion(4)), ..Imported::default() };
+    let hidden = VersionRow { imported: Some(Box::new(imported)), ..VersionRow::default() };
+    let head = HeadRow { summary: HeadSummary::of(&hidden), ..HeadRow::default() };
+    golden.row("head of a hidden copy", head_key(bucket, key), head);
+    golden.row("hidden copy", version_key(bucket, key, order), hidden);
     golden.row(
         "part on a tier",
         part_key(bucket, key, upload, 1),
@@ -958,6 +963,8 @@ fn imports(golden: &mut Golden, bucket: BucketId, key: &ObjectKey) {
     golden.row("imported version", version_key(bucket, key, order(1_000)), version);
     let imported = Imported { fetched: Some(UnixMillis(2_000)), ..Imported::default() };
     let version = VersionRow { imported: Some(Box::new(imported)), ..VersionRow::default() };
+    let settled = VersionRow { settled: Some(Box::default()), ..VersionRow::default() };
+    golden.row("version that an operator has chosen", version_key(bucket, key, order(1_003)), settled);
     golden.row("copy of a mirror rule", version_key(bucket, key, order(1_002)), version);
     let version = VersionRow { written: Some(UnixMillis(900)), ..VersionRow::default() };
     golden.row("version above an import from the future", version_key(bucket, key, order(1_001)), version);

@@ -7,6 +7,8 @@ mod conflict;
 mod echo;
 mod identity;
 mod order;
+mod remedy;
+mod restore;
 #[cfg(test)]
 mod tests;
 
@@ -24,7 +26,10 @@ use cairn_types::{ObjectKey, RegionNumber, UnixMillis, VersionId, VersionOrder};
 pub use self::conflict::{Conflict, StandIn};
 pub(crate) use self::identity::{has_content_of, own_listing, source_version};
 pub use self::identity::{id_of, is_copy_of, listed_as};
+pub use self::remedy::{Remedy, Side, Turn};
+pub use self::restore::Kept;
 use crate::error::NO_VERSIONING;
+use crate::second_look::Sighting;
 
 /// Both sides of one key.
 #[derive(Clone, Default, Debug)]
@@ -36,6 +41,7 @@ pub struct KeySides {
     /// Newest first.
     pub rows: Vec<VersionRow>,
     pub tombstones: Vec<TombstoneRow>,
+    pub sighting: Sighting,
 }
 
 /// The lists are parallel to those of [`KeySides`].
@@ -48,6 +54,8 @@ pub struct KeyPlan {
     pub conflict: Option<Conflict>,
     /// At most two.
     pub stand_ins: Vec<StandIn>,
+    /// Set if a restore leaves the key in another state than the backup has.
+    pub kept: Option<Kept>,
 }
 
 /// The fate of a version of the source.
@@ -58,7 +66,7 @@ pub enum Fate {
     Copy(Placement),
     /// A client has deleted or replaced the version here, or the version has a [`StandIn`].
     Overruled,
-    /// `--since` or `--latest-only` excludes the version.
+    /// `--since`, `--latest-only` or `--exclude` excludes the version.
     LeftOut,
     /// The version was written here, and a write-back or a backup has sent it to the source.
     Echo,
@@ -74,11 +82,12 @@ pub enum RowFate {
     Client,
     /// The bucket had the version before the migration first started.
     Earlier,
-    /// The listing lacks the version, because a client's version was written back over it.
+    /// The copy stays, whatever the listing says: a client's version was written back over its original, an operator
+    /// has chosen it in a conflict, or its key is excluded.
     Kept,
     /// The source has another null version, whose copy will replace this one.
     Replaced,
-    /// The listing lacks the version.
+    /// The listing lacks the version. The copy is hidden, and `finish` frees it.
     Remove,
     /// The listing lacks the version, but the key's conflict keeps it here.
     Blocked,
@@ -113,7 +122,9 @@ impl KeyPlan {
 pub fn selected(migration: &Migration, entries: &[Entry]) -> usize {
     let is_recent = |entry: &Entry| entry.modified.is_none() || entry.modified >= migration.since;
     let recent = entries.iter().rposition(is_recent).map_or(0, |oldest| oldest + 1);
+    let is_excluded = |entry: &Entry| migration.local_key(&entry.key).is_some_and(|key| migration.excludes(&key));
     match entries.first() {
+        Some(newest) if !migration.exclude.is_empty() && is_excluded(newest) => 0,
         Some(newest) if migration.latest_only => usize::from(is_recent(newest) && !newest.is_marker()),
         _ => recent,
     }
@@ -139,11 +150,15 @@ pub(crate) struct Clues {
     pub(crate) provenances: BTreeMap<usize, Provenance>,
     /// Removed versions that a write-back may have sent.
     pub(crate) removals: Vec<ListedRemoval>,
+    /// Whether a restore has asked for every provenance that it needs.
+    pub(crate) is_complete: bool,
 }
 
 impl Rules<'_> {
     pub(crate) fn plan(self, sides: &KeySides, clues: &Clues) -> KeyPlan {
+        let is_excluded = self.migration.excludes(&sides.key);
         let row_fate = |row| match self.owns(row) {
+            true if is_excluded => RowFate::Kept,
             true => RowFate::Remove,
             false if self.is_earlier(row) => RowFate::Earlier,
             false => RowFate::Client,
@@ -154,12 +169,21 @@ impl Rules<'_> {
             is_claimed: !sides.tombstones.is_empty() || sides.rows.first().is_some_and(|row| !self.owns(row)),
             conflict: None,
             stand_ins: Vec::new(),
+            kept: None,
         };
+        if is_excluded {
+            return plan;
+        }
         let mut planner = Planner { rules: self, sides, clues, originals: BTreeMap::new(), plan };
+        if let Some(restore) = &self.migration.restore {
+            planner.plan_restore(restore);
+            return planner.plan;
+        }
         planner.match_rows();
         planner.find_echoes();
         planner.choose_copies();
         planner.restore_identities();
+        planner.spare_null_version();
         planner.yield_to_clients();
         planner.block_noncurrent_key();
         planner.place_copies();
@@ -174,7 +198,8 @@ impl Rules<'_> {
     }
 
     fn is_earlier(self, row: &VersionRow) -> bool {
-        !self.owns(row) && (row.imported.is_some() || row.written_at() < self.migration.first_started)
+        let is_chosen = row.settled.is_some();
+        !self.owns(row) && !is_chosen && (row.imported.is_some() || row.written_at() < self.migration.first_started)
     }
 
     /// Returns whether a write-back can replace or delete the original of a copy while the copy stays a version here.
@@ -261,6 +286,22 @@ impl Planner<'_> {
         }
     }
 
+    /// With suspended versioning, a delete at the source replaces the null version by a null marker. The copy of that
+    /// marker gets another id, so that the object's copy is hidden instead of destroyed.
+    fn spare_null_version(&mut self) {
+        if !self.sides.rows.iter().any(|row| row.null && !row.is_marker() && self.rules.owns(row)) {
+            return;
+        }
+        for (entry, fate) in self.sides.entries.iter().zip(&mut self.plan.entries) {
+            if let Fate::Copy(new) = fate
+                && entry.is_marker()
+                && new.id == VersionId::Null
+            {
+                new.id = identity::substitute(&new.id);
+            }
+        }
+    }
+
     fn yield_to_clients(&mut self) {
         let mut closed: BTreeSet<_> = self.sides.tombstones.iter().map(|tombstone| tombstone.id).collect();
         if self.sides.rows.iter().any(|row| row.null && !self.rules.owns(row)) {
@@ -317,15 +358,21 @@ impl Planner<'_> {
         let (rules, has_client_row) = (self.rules, self.rows_of_clients().next().is_some());
         // Whether the nearest older row that stays is blocked. Removing its delete marker would bring the key back.
         let mut is_above_blocked = false;
+        let latest_shown = self.sides.rows.iter().position(|row| !(rules.owns(row) && row.is_marked_hidden()));
         for (at, row) in self.sides.rows.iter().enumerate().rev() {
             // A client has removed its own version again, and the write-back has yet to restore this one.
             let is_uncovered = || self.clues.removals.iter().any(|removal| removal.name.order > row.order);
+            // The original of a hidden copy was gone before any later change of a client.
+            let is_shown = !row.is_marked_hidden();
+            let may_be_written_over = is_shown && rules.may_be_written_over(row);
             let (fate, conflict) = match self.plan.rows[at] {
-                RowFate::Remove if has_client_row && rules.may_be_written_over(row) => (RowFate::Kept, None),
+                RowFate::Remove if row.settled.is_some() => (RowFate::Kept, None),
+                RowFate::Remove if has_client_row && may_be_written_over => (RowFate::Kept, None),
                 RowFate::Remove if rules.is_locked(row) => (RowFate::Blocked, Some(Conflict::Locked)),
+                RowFate::Remove if row.has_tags_or_acl_of_client() => (RowFate::Blocked, Some(Conflict::Edited)),
                 RowFate::Remove if is_above_blocked && row.is_marker() => (RowFate::Blocked, None),
                 RowFate::Remove
-                    if at == 0 && self.plan.is_claimed || rules.may_be_written_over(row) && is_uncovered() =>
+                    if Some(at) == latest_shown && self.plan.is_claimed || may_be_written_over && is_uncovered() =>
                 {
                     (RowFate::Blocked, Some(Conflict::ChangedOnBothSides))
                 }

@@ -13,6 +13,9 @@ use cairn_types::{BucketId, ClusterId, RegionNumber, UnixMillis, VersionId, Vers
 
 use super::{Clues, Conflict, Fate, KeyPlan, KeySides, Placement, Rules, id_of, listed_as, source_version};
 
+mod remedy;
+mod restore;
+
 const NOW: u64 = 1_000_000;
 const REGION: RegionNumber = RegionNumber(7);
 
@@ -441,6 +444,46 @@ fn a_source_that_is_15_minutes_ahead_keeps_its_times_and_its_conflicts() {
     assert_eq!(key.fates(), "Overruled / Client");
     key.source_writes(object("-", ahead - 10));
     assert_eq!(key.fates(), "Overruled / Client !");
+}
+
+#[test]
+fn a_copy_with_the_tags_or_acl_of_a_client_outlives_its_original_as_a_conflict() {
+    use cairn_catalog::rows::Stamps;
+    for stamps in
+        [Stamps { tags: own_order(20), ..Stamps::default() }, Stamps { acl: own_order(20), ..Stamps::default() }]
+    {
+        let mut key = Key::copied(&[object("-", 10)]);
+        key.sides.rows[0].stamps = Some(stamps.into());
+        assert_eq!(key.fates(), "Matched / Matched");
+        key.sides.entries.clear();
+        assert_eq!((key.fates().as_str(), key.plan().conflict), ("/ Blocked !", Some(Conflict::Edited)));
+    }
+}
+
+#[test]
+fn a_later_claim_makes_no_conflict_of_a_hidden_copy_but_of_the_shown_one_below_it() {
+    let mut key = Key::copied(&[object("b", 20), object("a", 10)]);
+    key.sides.entries.remove(0);
+    key.sides.rows[0].imported.as_mut().unwrap().hidden = Some(cairn_types::ConfigVersion(1));
+    key.sides.tombstones.push(TombstoneRow {
+        deleted: UnixMillis(30),
+        id: Some(own_order(1)),
+        ..TombstoneRow::default()
+    });
+    assert_eq!(key.fates(), "Matched / Remove Matched");
+    key.sides.entries.clear();
+    assert_eq!(key.fates(), "/ Remove Blocked !");
+}
+
+#[test]
+fn a_null_marker_at_the_source_does_not_replace_the_copy_of_a_null_version() {
+    let mut key = Key::copied(&[object("-", 10)]);
+    key.sides.entries = vec![marker("-", 20)];
+    assert_eq!(key.fates(), "Copy / Remove");
+    key.copy_all();
+    assert_eq!(key.fates(), "Matched / Matched Remove");
+    key.sides.entries = vec![object("-", 30)];
+    assert_eq!(key.fates(), "Copy / Remove Replaced");
 }
 
 #[test]

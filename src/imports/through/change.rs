@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::query::LookupTarget;
 use cairn_catalog::rows::VersioningMode;
 use cairn_objects::ObjectError;
 use cairn_runtime::boxed;
@@ -24,7 +23,7 @@ pub enum IfMissing {
 }
 
 impl Overlay {
-    /// Copies the version that a read would find, and removes nothing.
+    /// Copies the version that a read would find, and hides nothing.
     #[boxed]
     pub async fn prepare_read(&self, key: &ObjectKey, id: Option<VersionId>) -> Result<(), ThroughError> {
         let lookup = &Lookup::of_attributes(key, id);
@@ -60,6 +59,9 @@ impl Overlay {
         };
         let lookup = &Lookup { attributes: Attributes::OfHead, ..Lookup::of_attributes(key, None) };
         self.until_steady(|| async {
+            if *condition == Precondition::Absent {
+                self.require_absent_at_source(key).await?;
+            }
             match self.locate(lookup, InOutage::Fail).await? {
                 Located::AtSource(found) if *condition == Precondition::Absent && !found.entry().is_marker() => {
                     Err(ObjectError::PreconditionFailed.into())
@@ -74,7 +76,7 @@ impl Overlay {
     ///
     /// The removal leaves a tombstone, and after that no import may become the key's latest version. So all versions
     /// are copied first. The next one alone would not do, because another request may remove it at the same time.
-    /// The copies whose originals are gone are removed too, or one of them would become the latest version for good.
+    /// The copies whose originals are gone are hidden too, or one of them would become the latest version for good.
     #[boxed]
     pub async fn prepare_removal(&self, key: &ObjectKey, id: VersionId) -> Result<(), ThroughError> {
         if self.bucket.settings.versioning == VersioningMode::Off || self.source_key(key).await.is_none() {
@@ -102,20 +104,9 @@ impl Overlay {
                 Err(ThroughError::Changed)
             }
             Located::Missing if if_missing == IfMissing::Fails => Err(lookup.missing()),
-            _ if lookup.version_id.is_some() => Ok(()),
-            Located::Here(found) if found.is_latest() => Ok(()),
-            Located::Here(_) | Located::Missing => self.remove_outdated(lookup).await,
+            Located::Here(found) => self.align_marks(lookup, Some(&*found)).await,
+            Located::Missing => self.align_marks(lookup, None).await,
         }
-    }
-
-    /// Removes the copies whose originals are gone, if the shard would take one of them for the key's present state.
-    async fn remove_outdated(&self, lookup: &Lookup) -> Result<(), ThroughError> {
-        let latest = self.stored(&lookup.key, LookupTarget::Latest, &lookup.body).await?;
-        if latest.is_some_and(|found| found.version().migration() == Some(self.migration.id)) {
-            let importer = self.importer(Urgency::Awaited).await?;
-            self.remove_copies(&importer, &importer.read_key(&lookup.key).await?).await?;
-        }
-        Ok(())
     }
 
     /// Gives the key the versions that it has at the source, before a client removes the version `target`.
@@ -132,7 +123,7 @@ impl Overlay {
         let Some(index) = plan.entries.iter().position(|fate| matches!(fate, Fate::Copy(_) | Fate::SetAside(_))) else {
             let mut rows = sides.rows.iter().zip(&plan.rows);
             let has_outdated = rows.any(|(row, fate)| *fate == RowFate::Remove && row.id() != *target);
-            return if has_outdated { self.remove_copies(&importer, &sides).await } else { Ok(()) };
+            return if has_outdated { self.hide_copies(&importer, &sides).await } else { Ok(()) };
         };
         self.fetch(Cargo::History(Uncopied { key: key.clone(), sides: Arc::new(sides), index }), CHANGE_WAIT_MAX)
             .await?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use cairn_catalog::query::{BodyRange, KeyState, ListedObject, LookupTarget};
-use cairn_catalog::rows::{HeadRow, HeadSummary};
+use cairn_catalog::rows::{HeadRow, HeadSummary, VersionRow};
 use cairn_model::buckets::Migration;
 use cairn_objects::{ListPage, ListRequest, ObjectError};
 use cairn_runtime::{Instant, boxed};
@@ -25,13 +25,16 @@ impl Overlay {
         let covered = self.covered().await;
         let relative = request.prefix.get(self.migration.prefix.len()..).unwrap_or_default();
         let is_covered = covered.as_ref().is_some_and(|covered| covered.prefix(relative));
-        let needs_source = request.max > 0 && !is_covered && source_prefix(&self.migration, &request.prefix).is_some();
+        let has_copies = request.max > 0 && source_prefix(&self.migration, &request.prefix).is_some();
         // After a complete pass, the listing lacks only recent changes, like that of every restored bucket.
-        if !needs_source || self.migration.is_suspended() && self.control().await?.complete_pass > 0 {
+        let is_local = !has_copies
+            || is_covered
+            || !self.reads_source()
+            || self.migration.is_suspended() && self.control().await?.complete_pass > 0;
+        if is_local && !(has_copies && self.may_hide_copies().await) {
             return Ok(self.objects().list_objects(&self.bucket.view(), request).await?);
         }
-        let deadline = self.clock().now() + LISTING_TIME_MAX;
-        let sides = Listing { overlay: self, covered, pages: AtomicUsize::new(0), deadline };
+        let sides = Listing::new(self, covered, is_local);
         let ListPage { entries, prefixes, next } =
             merge(&sides, request).await.inspect_err(|error| self.log_failure(error))?;
         let objects = stream::iter(entries).map(|(key, shown)| self.listed_object(key, shown));
@@ -44,12 +47,24 @@ impl Overlay {
             Shown::Listed { entry, copy: Some(head) } if self.is_current(&key, &head, &entry).await? => {
                 (head.latest, head.summary)
             }
+            Shown::Listed { entry, copy: Some(head) } if self.outranks(&key, &head, &entry).await? => {
+                (head.latest, head.summary)
+            }
             Shown::Listed { entry, .. } => {
                 let row = self.plain_row(&entry, &ObjectHead::default());
                 (row.order, HeadSummary::of(&row))
             }
         };
         Ok(ListedObject { key, order, summary, ..ListedObject::default() })
+    }
+
+    /// Returns whether clients see a copy that has lost its original in place of the older `entry`.
+    async fn outranks(&self, key: &ObjectKey, head: &HeadRow, entry: &Entry) -> Result<bool, ObjectError> {
+        if entry.modified.is_none_or(|listed| listed.0 >= head.latest.time) || head.summary.null {
+            return Ok(false);
+        }
+        let copy = self.stored(key, LookupTarget::Exact(head.latest), &BodyRange::Nothing).await?;
+        Ok(copy.is_some_and(|copy| copy.version().has_tags_or_acl_of_client()) || self.shows_all_copies().await?)
     }
 
     /// Returns whether the latest version of a key is the copy of `entry`.
@@ -67,12 +82,30 @@ impl Overlay {
     }
 }
 
+fn head_of(latest: &VersionRow) -> HeadRow {
+    HeadRow { latest: latest.order, summary: HeadSummary::of(latest), ..HeadRow::default() }
+}
+
 /// The reads of one request.
-struct Listing<'a> {
+pub(super) struct Listing<'a> {
     overlay: &'a Overlay,
     covered: Option<Arc<Covered>>,
+    /// Whether the source is left out, so that the merge only passes over hidden copies.
+    is_local: bool,
     pages: AtomicUsize,
     deadline: Instant,
+}
+
+impl<'a> Listing<'a> {
+    pub(super) fn new(overlay: &'a Overlay, covered: Option<Arc<Covered>>, is_local: bool) -> Self {
+        let deadline = overlay.clock().now() + LISTING_TIME_MAX;
+        Self { overlay, covered, is_local, pages: AtomicUsize::new(0), deadline }
+    }
+
+    /// Counts another read like a page.
+    pub(super) fn count_page(&self) {
+        self.pages.fetch_add(1, Ordering::Relaxed);
+    }
 }
 
 impl Sides for Listing<'_> {
@@ -88,12 +121,51 @@ impl Sides for Listing<'_> {
 
     #[boxed]
     async fn at_source(&self, query: ListQuery<'_>) -> Result<Page, ThroughError> {
+        if self.is_local {
+            return Ok(Page::default());
+        }
         self.pages.fetch_add(1, Ordering::Relaxed);
         Ok(self.overlay.source(Urgency::Awaited)?.list(query, None).await?)
     }
 
     fn is_covered(&self, key: &[u8]) -> bool {
-        self.covered.as_ref().is_some_and(|covered| covered.key(key))
+        self.is_local || self.covered.as_ref().is_some_and(|covered| covered.key(key))
+    }
+
+    #[boxed]
+    async fn unhidden(&self, key: &ObjectKey, head: HeadRow) -> Result<Option<HeadRow>, ThroughError> {
+        if !self.overlay.hides(head.summary.hidden.and(head.summary.migration)).await? {
+            return Ok(Some(head));
+        }
+        let older = if head.versions > 1 { self.overlay.newest_unmarked(key).await? } else { None };
+        Ok(older.map(|row| head_of(&row)))
+    }
+
+    #[boxed]
+    async fn unlisted(&self, key: &ObjectKey, head: HeadRow) -> Result<Option<HeadRow>, ThroughError> {
+        let is_marked_hidden = head.summary.hidden.is_some();
+        if head.is_marked() && !is_marked_hidden {
+            return Ok(None);
+        }
+        if self.overlay.shows_all_copies().await? {
+            return Ok(Some(head));
+        }
+        if is_marked_hidden && head.versions == 1 {
+            return Ok(None);
+        }
+        let Some(row) = self.overlay.newest_unmarked(key).await? else { return Ok(None) };
+        if row.has_tags_or_acl_of_client() {
+            return Ok(Some(head_of(&row)));
+        }
+        if !is_marked_hidden && row.meta.lock.is_none() {
+            self.overlay.report_loss().await;
+        }
+        Ok(None)
+    }
+
+    #[boxed]
+    async fn may_hide_markers(&self) -> bool {
+        (self.is_local || self.covered.is_some()) && self.overlay.may_hide_copies().await
     }
 
     fn is_spent(&self) -> bool {

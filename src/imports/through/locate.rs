@@ -14,7 +14,7 @@ use super::merge::is_claimed;
 use super::{Asker, Lookup, Overlay, ThroughError, Urgency};
 use crate::hidden::describes;
 use crate::limits::{DOUBTED_SOURCE_WAIT_MAX, SOURCE_DOUBTED_FOR};
-use crate::{Conflict, Fate, ImportError, KeyPlan, KeySides, RowFate, id_of, listed_as};
+use crate::{Absence, Conflict, Fate, ImportError, KeyPlan, KeySides, RowFate, id_of, listed_as};
 
 /// The attributes of a copy that must equal those at the source.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,7 +92,7 @@ impl Overlay {
     }
 
     async fn locate_here(&self, lookup: &Lookup) -> Result<Located, ThroughError> {
-        let stored = self.stored(&lookup.key, lookup.version_id.clone().into(), &lookup.body).await?;
+        let stored = self.shown(&lookup.key, lookup.version_id.clone().into(), &lookup.body).await?;
         Ok(stored.map_or(Located::Missing, Located::Here))
     }
 
@@ -110,6 +110,15 @@ impl Overlay {
         }
         if lookup.version_id.as_ref().map_or(plan.is_claimed, |id| outlives_original(id, &sides, &plan)) {
             return self.locate_here(lookup).await;
+        }
+        if Absence::of(&sides, &plan).needs_mark {
+            self.report_loss().await;
+        }
+        if let Some(at) = lost_copy(lookup.version_id.as_ref(), &sides, &plan)
+            && (plan.rows[at] == RowFate::Blocked || self.shows_all_copies().await?)
+        {
+            let copy = self.stored(&lookup.key, LookupTarget::Exact(sides.rows[at].order), &lookup.body).await?;
+            return copy.map(Located::Here).ok_or(ThroughError::Changed);
         }
         match (plan.conflict.filter(|_| lookup.version_id.is_none()), plan.rows.first()) {
             (Some(Conflict::NoLatest), _) => return Ok(Located::Missing),
@@ -198,14 +207,30 @@ fn outlives_original(id: &VersionId, sides: &KeySides, plan: &KeyPlan) -> bool {
     sides.rows.iter().zip(&plan.rows).any(|(row, fate)| !follows_source(fate) && row.id() == *id)
 }
 
+/// Returns the position of the copy without an original that a request would find, if the source had that original.
+/// Such a copy is served while the migration is held, or if a client has changed its tags or ACL.
+fn lost_copy(id: Option<&VersionId>, sides: &KeySides, plan: &KeyPlan) -> Option<usize> {
+    let is_edited = |at: &usize| plan.rows[*at] == RowFate::Blocked && sides.rows[*at].has_tags_or_acl_of_client();
+    let at = match id {
+        Some(id) => sides.rows.iter().position(|row| row.id() == *id)?,
+        None => plan.rows.iter().position(|fate| *fate != RowFate::Remove).filter(is_edited).unwrap_or(0),
+    };
+    let is_lost = *plan.rows.get(at)? == RowFate::Remove || is_edited(&at);
+    let newest = sides.entries.first().and_then(|entry| entry.modified);
+    (is_lost && (id.is_some() || newest <= Some(listed_as(&sides.rows[at]).modified))).then_some(at)
+}
+
 /// Returns the position among the source's entries of the version with this id, or else of the latest version.
 fn position_of(id: Option<&VersionId>, sides: &KeySides, plan: &KeyPlan) -> Option<usize> {
-    sides.entries.iter().zip(&plan.entries).position(|(entry, fate)| match (id, fate) {
+    let position = sides.entries.iter().zip(&plan.entries).position(|(entry, fate)| match (id, fate) {
         (None, fate) => *fate != Fate::Echo,
         (Some(id), Fate::Matched(row)) => sides.rows[*row].id() == *id,
         (Some(id), Fate::Copy(placement)) => placement.id == *id,
         (Some(id), _) => id_of(entry) == *id,
-    })
+    });
+    // A listing has shown the source's id, before the copy of a backup got the id of its original.
+    let mut entries = sides.entries.iter().zip(&plan.entries);
+    position.or_else(|| entries.position(|(entry, fate)| matches!(fate, Fate::Matched(_)) && Some(&id_of(entry)) == id))
 }
 
 /// Leaves out the attributes that a client has set here.

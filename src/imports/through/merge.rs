@@ -37,6 +37,18 @@ pub(super) trait Sides: Sync {
     /// Returns whether the last pass has covered a key. The key lacks the migration's prefix.
     fn is_covered(&self, key: &[u8]) -> bool;
 
+    /// Returns the head that clients see if this bucket is the truth for the key. It lacks the hidden copies.
+    #[boxed]
+    async fn unhidden(&self, key: &ObjectKey, head: HeadRow) -> Result<Option<HeadRow>, ThroughError>;
+
+    /// Returns the head that clients see of an unclaimed key that the source does not list.
+    #[boxed]
+    async fn unlisted(&self, key: &ObjectKey, head: HeadRow) -> Result<Option<HeadRow>, ThroughError>;
+
+    /// Returns whether a delete marker can be a hidden copy.
+    #[boxed]
+    async fn may_hide_markers(&self) -> bool;
+
     /// Returns whether the request has used up its work.
     fn is_spent(&self) -> bool;
 }
@@ -80,7 +92,7 @@ pub(super) async fn merge(
             }
             page.next = Some(ListPosition::AfterPrefix(name));
         } else {
-            match shown(sides, *pair) {
+            match shown(sides, *pair).await? {
                 Some(_) if is_full => return Ok(page),
                 entry => page.entries.extend(entry),
             }
@@ -91,19 +103,22 @@ pub(super) async fn merge(
 }
 
 /// Decides whether and how a key is listed.
-fn shown(sides: &dyn Sides, pair: Pair) -> Option<(ObjectKey, Shown)> {
+async fn shown(sides: &dyn Sides, pair: Pair) -> Result<Option<(ObjectKey, Shown)>, ThroughError> {
     let migration = sides.migration();
     let is_own = pair.name.strip_prefix(migration.prefix.as_bytes()).is_none_or(|key| sides.is_covered(key))
+        || migration.excludes(&pair.name)
         || pair.here.as_ref().is_some_and(|state| is_claimed(state, migration.id));
-    let copy = pair.here.and_then(|state| state.head).filter(|head| !head.is_marked());
-    let shown = match pair.at_source {
-        _ if is_own => Shown::Stored(copy?),
-        Some(Listed::Key(entry)) if selected(migration, std::slice::from_ref(&entry)) > 0 => {
-            Shown::Listed { entry, copy }
+    let Ok(key) = ObjectKey::parse(pair.name.to_vec()) else { return Ok(None) };
+    let is_object = |head: &HeadRow| !head.is_marked();
+    let stored = match (pair.at_source, pair.here.and_then(|state| state.head)) {
+        (_, Some(head)) if is_own => sides.unhidden(&key, head).await?,
+        (Some(Listed::Key(entry)), head) if !is_own && selected(migration, std::slice::from_ref(&entry)) > 0 => {
+            return Ok(Some((key, Shown::Listed { entry, copy: head.filter(is_object) })));
         }
-        _ => return None,
+        (None, Some(head)) => sides.unlisted(&key, head).await?,
+        _ => None,
     };
-    Some((ObjectKey::parse(pair.name.to_vec()).ok()?, shown))
+    Ok(stored.filter(is_object).map(|head| (key, Shown::Stored(head))))
 }
 
 /// Returns whether some key with a common prefix is listed; `None` if the work is used up first.
@@ -111,8 +126,11 @@ async fn has_object_below(sides: &dyn Sides, pair: &Pair) -> Result<Option<bool>
     let has_deletes = pair.here.as_ref().is_some_and(|state| state.has_marker || state.has_tombstone);
     let has_object = pair.here.as_ref().is_some_and(|state| state.has_object);
     match pair.at_source {
-        Some(_) if !has_deletes && sides.migration().since.is_none() => return Ok(Some(true)),
-        None if !has_object || source_prefix(sides.migration(), &pair.name).is_none() => return Ok(Some(has_object)),
+        Some(_) if !has_deletes && sides.migration().since.is_none() && sides.migration().exclude.is_empty() => {
+            return Ok(Some(true));
+        }
+        None if source_prefix(sides.migration(), &pair.name).is_none() => return Ok(Some(has_object)),
+        None if !has_object && !sides.may_hide_markers().await => return Ok(Some(false)),
         Some(_) | None => {}
     }
     let below = ListRequest { prefix: pair.name.clone(), delimiter: Bytes::new(), after: ListPosition::Start, max: 0 };
@@ -121,7 +139,7 @@ async fn has_object_below(sides: &dyn Sides, pair: &Pair) -> Result<Option<bool>
     loop {
         match walk.next().await? {
             Step::Name(key) => {
-                if shown(sides, *key).is_some() {
+                if shown(sides, *key).await?.is_some() {
                     return Ok(Some(true));
                 }
             }
@@ -137,33 +155,36 @@ pub(super) fn source_prefix(migration: &Migration, prefix: &[u8]) -> Option<Stri
     migration.source_key(if migration.prefix.starts_with(prefix) { &migration.prefix } else { prefix })
 }
 
-enum Listed {
+pub(super) enum Listed {
     Key(Entry),
+    /// All versions of a key, newest first.
+    Versions(Vec<Entry>),
     Prefix,
 }
 
 /// A key or common prefix, as each side lists it.
-struct Pair {
-    name: Bytes,
-    here: Option<KeyState>,
-    at_source: Option<Listed>,
+pub(super) struct Pair {
+    pub(super) name: Bytes,
+    pub(super) here: Option<KeyState>,
+    pub(super) at_source: Option<Listed>,
 }
 
 impl Pair {
-    fn is_prefix(&self) -> bool {
+    pub(super) fn is_prefix(&self) -> bool {
         matches!(self.at_source, Some(Listed::Prefix)) || self.here.as_ref().is_some_and(|state| state.is_prefix)
     }
 }
 
-enum Step {
+pub(super) enum Step {
     Name(Box<Pair>),
     Spent,
     End,
 }
 
 /// Reads both sides in order. All its names are those of this bucket.
-struct Walk<'a> {
+pub(super) struct Walk<'a> {
     sides: &'a dyn Sides,
+    versions: Versions,
     request: ListRequest,
     here: VecDeque<KeyState>,
     /// Where the next page begins; `None` at the end.
@@ -183,6 +204,7 @@ impl<'a> Walk<'a> {
         };
         Self {
             sides,
+            versions: Versions::Current,
             here: VecDeque::new(),
             here_after: Some(request.after.clone()),
             at_source: VecDeque::new(),
@@ -192,7 +214,19 @@ impl<'a> Walk<'a> {
         }
     }
 
-    async fn next(&mut self) -> Result<Step, ThroughError> {
+    /// Begins a walk that reads all versions from the source, or leaves the source out.
+    pub(super) fn of_versions(sides: &'a dyn Sides, request: ListRequest, asks_source: bool) -> Self {
+        let mut walk = Self { versions: Versions::All, ..Self::new(sides, request) };
+        walk.source_after.take_if(|_| !asks_source);
+        walk
+    }
+
+    /// Returns the last of this bucket's keys that were read ahead, and that come before its next common prefix.
+    pub(super) fn last_key_before_prefix(&self) -> Option<&Bytes> {
+        self.here.iter().take_while(|state| !state.is_prefix).last().map(|state| &state.name)
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Step, ThroughError> {
         while self.here.is_empty() && self.here_after.is_some()
             || self.at_source.is_empty() && self.source_after.is_some()
         {
@@ -228,9 +262,14 @@ impl<'a> Walk<'a> {
         // Not every store knows other delimiters. And one could begin in our prefix, which the source does not see.
         let delimiter = if self.request.delimiter == "/" { "/" } else { "" };
         let max = self.request.max as usize;
-        let query = ListQuery { prefix: &prefix, delimiter, after: &marker, versions: Versions::Current, max };
+        let query = ListQuery { prefix: &prefix, delimiter, after: &marker, versions: self.versions, max };
         let page = self.sides.at_source(query).await?;
-        let keys = page.entries.into_iter().map(|entry| (entry.key.clone(), Listed::Key(entry)));
+        let listed = |entries: &[Entry]| match self.versions {
+            Versions::Current => Listed::Key(entries[0].clone()),
+            Versions::All => Listed::Versions(entries.to_vec()),
+        };
+        let keys = page.entries.chunk_by(|one, other| one.key == other.key);
+        let keys = keys.map(|entries| (entries[0].key.clone(), listed(entries)));
         let mut names: Vec<_> = keys.chain(page.prefixes.into_iter().map(|name| (name, Listed::Prefix))).collect();
         names.sort_by(|(left, _), (right, _)| left.cmp(right));
         for (name, listed) in names {

@@ -10,7 +10,10 @@
 
 mod body;
 mod change;
+mod erase;
 mod flights;
+mod hiding;
+mod left_out;
 mod listing;
 mod locate;
 mod merge;
@@ -19,6 +22,7 @@ mod origin;
 mod parts;
 mod read;
 mod removals;
+mod versions;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -37,12 +41,14 @@ use parking_lot::Mutex;
 
 pub use self::change::IfMissing;
 use self::flights::Flights;
+use self::hiding::Watch;
 pub use self::locate::Attributes;
 pub use self::mirror::Copies;
 pub(crate) use self::mirror::MIRRORED;
 use self::mirror::Mirroring;
 pub use self::read::{Lookup, Purpose};
 use self::removals::Removals;
+pub use self::versions::VersionView;
 use crate::limits::{FAILURE_LOG_PAUSE, LOOKS_MAX, OPEN_SOURCES_MAX};
 use crate::progress::{Control, Coverage, Covered, Places};
 use crate::{ImportError, Importer};
@@ -64,8 +70,8 @@ pub enum ThroughError {
     SetAside(String),
     #[error("the object keeps changing at the source")]
     Changed,
-    /// The request needs the removal of a copy, and the source may have been emptied by mistake.
-    #[error("a copy has lost its original, and its removal waits for a pass or for the operator")]
+    /// The request must pass over a copy that cannot be hidden yet, for example because the source may have been emptied.
+    #[error("a copy has lost its original, and waits for a pass, for the operator or for the end of an upgrade")]
     RemovalHeld,
     #[error("{0}")]
     MirrorFailed(String),
@@ -120,6 +126,7 @@ struct Link {
     failed: Mutex<Option<Instant>>,
     logged: Mutex<Option<Instant>>,
     removals: Mutex<Removals>,
+    watch: Mutex<Watch>,
 }
 
 /// A bucket with one configuration, laid over its source or origin. All calls are safe to cancel.
@@ -145,7 +152,9 @@ impl ReadThrough {
     pub fn overlay(self: &Arc<Self>, bucket: &Arc<Bucket>, asker: Asker) -> Option<Box<Overlay>> {
         let upstream = bucket.upstream.as_ref()?;
         let migration = match (&upstream.migration, &upstream.origin) {
-            (Some(migration), _) if migration.is_active() && migration.source.is_s3() => Arc::clone(migration),
+            // A live bucket must not depend on its backup, or show versions that the restore leaves out.
+            (Some(migration), _) if migration.restore.is_some() => return None,
+            (Some(migration), _) if migration.is_active() => Arc::clone(migration),
             // An unreadable document counts as a source for all keys. No remote has its empty name, so it is down.
             _ if upstream.fault.is_some() => {
                 Arc::new(Migration { source: SourceAddress::s3("", ""), ..Migration::default() })
@@ -182,6 +191,7 @@ impl ReadThrough {
             failed: Mutex::default(),
             logged: Mutex::default(),
             removals: Mutex::default(),
+            watch: Mutex::default(),
         });
         links.insert(bucket, Arc::clone(&link));
         link
@@ -198,7 +208,13 @@ enum Urgency {
 impl Overlay {
     /// An origin serves only [`Self::open`].
     pub fn is_origin(&self) -> bool {
-        !self.migration.source.is_s3()
+        matches!(self.migration.source, SourceAddress::Web(_))
+    }
+
+    /// Returns whether requests ask the migration's source. With a folder, Azure or a list, clients see only the copies
+    /// that have arrived and are not hidden.
+    pub fn reads_source(&self) -> bool {
+        self.migration.source.is_s3()
     }
 
     /// Returns whether the source's objects can have ACLs here.
@@ -242,9 +258,13 @@ impl Overlay {
     /// Reads the stored progress of this migration.
     async fn control(&self) -> Result<Control, ObjectError> {
         let places = Places::read(&self.shared.model, self.bucket.id, self.clock().now() + CATALOG_CALL_MAX).await?;
+        Ok(self.own_control(&places).unwrap_or_default())
+    }
+
+    fn own_control(&self, places: &Places) -> Option<Control> {
         let is_own =
-            |stored: &Control| (stored.migration, stored.started) == (self.migration.id, self.migration.started);
-        Ok(places.control().filter(is_own).unwrap_or_default())
+            |stored: &Control| stored.migration == self.migration.id && stored.started == self.migration.started;
+        places.control().filter(is_own)
     }
 
     /// Returns the keys that the last pass has covered, if that pass has begun.
@@ -262,9 +282,11 @@ impl Overlay {
 
     /// Returns the name of a key at the source; `None` if the key needs no source.
     async fn source_key(&self, key: &ObjectKey) -> Option<String> {
-        let relative = key.as_bytes().strip_prefix(self.migration.prefix.as_bytes())?;
+        let relative = key.as_bytes().strip_prefix(self.migration.prefix.as_bytes()).filter(|_| self.reads_source())?;
         let is_covered = self.covered().await.is_some_and(|covered| covered.key(relative));
-        self.migration.source_key(key.as_str()).filter(|name| !is_covered && !name.is_empty())
+        self.migration
+            .source_key(key.as_str())
+            .filter(|name| !is_covered && !name.is_empty() && !self.migration.excludes(key.as_bytes()))
     }
 
     /// Opens a version that is stored here.

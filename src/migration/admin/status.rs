@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cairn_catalog::format::MIGRATION_FORMAT;
+use cairn_catalog::format::{HIDDEN_COPIES_FORMAT, MIGRATION_FORMAT};
 use cairn_catalog::query::{GetJobOrders, GetOpenSessions};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::SOURCE_DOCUMENT;
@@ -17,16 +17,20 @@ use cairn_model::lasting::PAUSE_REASON;
 use cairn_replication::status::RouteStatus;
 use cairn_runtime::boxed;
 use cairn_text::output::printable;
-use cairn_types::{BucketId, UnixMillis};
+use cairn_types::{BucketId, ShardId, UnixMillis};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 
 use crate::buckets::{deadline, find, load};
+use crate::hidden::HiddenCopies;
 use crate::limits::{BUCKETS_AT_ONCE, BYTES_PER_WORK};
 use crate::phases::Attached;
 use crate::progress::Progress;
 use crate::verify::Summary;
 use crate::write_back;
+
+const UNMARKED_COPIES: &str = "until `cairn cluster upgrade finish`, hidden copies are visible while the source is down, \
+                               and always if it is not S3. Conditional writes to their keys get 503";
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -56,7 +60,7 @@ pub enum MigrationState {
     Suspended,
     /// The source's listing is faulty. Nothing runs until `resume`.
     Stopped,
-    /// Passes repeat, but their removals wait for the operator.
+    /// The source has lost many keys. Passes repeat, and clients see all copies.
     Held,
     /// The last pass is under way.
     Finishing,
@@ -91,6 +95,7 @@ pub struct MigrationLine {
     /// Copies by all passes. Those by gateways are not counted, and a crash can lose the counts of a second.
     pub copied_versions: u64,
     pub copied_bytes: u64,
+    /// Copies that `finish` has freed, or that release 0.2.0 has removed.
     pub removed_versions: u64,
     /// The source's versions with which the newest pass has dealt, including those that it has set aside.
     pub done_versions: u64,
@@ -107,8 +112,14 @@ pub struct MigrationLine {
     pub set_aside: u64,
     /// Keys that were changed on both sides.
     pub conflicts: u64,
-    /// Keys whose removal waits for the operator.
+    /// The keys of `hidden` while the migration is held, and otherwise 0.
     pub held_removals: u64,
+    /// The copies that the source no longer lists. They stay until `finish`. All 0 after the migration has ended.
+    #[serde(default)]
+    pub hidden: HiddenCopies,
+    /// Whether the last `finish` has not detached, because its order did not cover the hidden copies.
+    #[serde(default)]
+    pub needs_hidden_choice: bool,
     /// The first keys that are set aside or in conflict. The report of `verify` has all.
     pub failures: Vec<FailedKey>,
     pub bytes_per_second_limit: Option<u64>,
@@ -203,9 +214,16 @@ pub(super) fn source_text(migration: &Migration) -> String {
 }
 
 pub(super) fn options_of(migration: &Migration) -> Vec<String> {
+    if let Some(restore) = &migration.restore {
+        return ["restore".to_owned()]
+            .into_iter()
+            .chain(restore.until.map(|until| format!("--until {until}")))
+            .collect();
+    }
     let flags =
         [(migration.latest_only, "--latest-only"), (migration.acls, "--acls"), (migration.write_back, "--write-back")];
     let given = flags.into_iter().filter(|(is_given, _)| *is_given).map(|(_, flag)| flag.to_owned());
+    let given = given.chain(migration.exclude.iter().map(|pattern| format!("--exclude '{pattern}'")));
     given.chain(migration.since.map(|since| format!("--since {since}"))).collect()
 }
 
@@ -221,7 +239,12 @@ impl MigrationList {
     /// Sorts the lines, and adds the problem that no process runs the job.
     #[boxed]
     pub(super) async fn completed(self, by: &Administrator) -> Result<Self, AdminError> {
-        let Self { mut migrations, notes } = self;
+        let Self { mut migrations, mut notes } = self;
+        if migrations.iter().any(|line| line.hidden.keys > 0)
+            && by.model.metadata().format(ShardId::ROOT, deadline(&by.model)).await?.format < HIDDEN_COPIES_FORMAT
+        {
+            notes.push(UNMARKED_COPIES.to_owned());
+        }
         migrations.sort_by(|one, other| one.bucket.cmp(&other.bucket));
         let has_replicator = by.model.sources().is_only_process
             || by.ask(GetOpenSessions).await?.sessions.iter().any(|open| open.row.purpose == REPLICATOR_PURPOSE);
@@ -329,6 +352,8 @@ impl MigrationLine {
             set_aside: findings.set_aside,
             conflicts: findings.conflicts,
             held_removals: control.held_removals,
+            hidden: if migration.ending.is_none() { control.hidden.into() } else { HiddenCopies::default() },
+            needs_hidden_choice: control.needs_hidden_choice && migration.ending.is_none(),
             failures: findings.failures.iter().map(FailedKey::of).collect(),
             bytes_per_second_limit: migration.bytes_per_second,
             requests_per_second_limit: migration.requests_per_second,

@@ -19,7 +19,7 @@ use super::turn::Turn;
 use super::window::Window;
 use super::worker::unreadable;
 use crate::limits::{BUSY_LOOK_PAUSE, CHECKPOINT_PAUSE, REPORT_CHECKPOINT_PAUSE, WAITING_LINES_BYTES_MAX};
-use crate::progress::{Progress, add_findings};
+use crate::progress::{Progress, add_findings, keys_to_remove};
 use crate::task::{Task, spawn};
 use crate::verify::Tally;
 use crate::walk::Walk;
@@ -45,6 +45,7 @@ impl ClaimedRange {
         if state.stage != stage {
             state = RangeState { stage, cursor: None, is_done: false, walked: Amount::default(), ..state };
             state.bookmark.clear();
+            state.removed_keys = 0;
         }
         let version = match turn.site.ledger().put(part, progress.version_of(part), state.encode()).await {
             Err(MetadataError::Refused(Refusal::VersionDiffers(_))) => return Ok(None),
@@ -64,11 +65,13 @@ impl ClaimedRange {
         if let Some(verifier) = &turn.verifier {
             verifier.resume(self.state.bookmark.clone());
         }
+        let walk = Walk::new(turn.importer.clone(), self.span.clone(), self.first_page);
+        let is_for_proof = turn.pass.is_finishing() || turn.pass.stage.compares();
         let feeder = Feeder {
             turn: Arc::clone(&turn),
             window: Arc::clone(&self.window),
-            walk: Walk::new(turn.importer.clone(), self.span.clone(), self.first_page),
-            removals_left: self.state.findings.removals.saturating_sub(self.state.removed_keys),
+            walk: if is_for_proof { walk.checked() } else { walk },
+            removals_left: keys_to_remove(&turn.pass, &self.state).saturating_sub(self.state.removed_keys),
         };
         let mut keys = spawn("migration walk", Box::pin(feeder.run(permit)));
         let pause = if turn.verifier.is_some() { REPORT_CHECKPOINT_PAUSE } else { CHECKPOINT_PAUSE };
@@ -151,7 +154,7 @@ struct Feeder {
     turn: Arc<Turn>,
     window: Arc<Mutex<Window>>,
     walk: Walk,
-    /// A range removes no more keys than the pass has counted. The source may have lost further keys since.
+    /// A range hides or frees no more keys than the pass has counted. The source may have lost further keys since.
     removals_left: u64,
 }
 

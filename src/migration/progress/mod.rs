@@ -2,9 +2,11 @@
 //!
 //! Every write names the version that its author has read. So replicators and the operator's commands need no lock.
 
+mod hold;
 #[cfg(test)]
 mod tests;
 
+use std::mem::take;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,15 +18,19 @@ use cairn_imports::progress::{
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::Model;
 use cairn_model::buckets::{Migration, Phase};
+use cairn_remotes::Volume;
 use cairn_runtime::boxed;
 use cairn_types::record::Record;
 use cairn_types::{BucketId, UnixMillis};
 
+use self::hold::{Leftovers, Losses};
 use crate::buckets::deadline;
+use crate::hidden::{HiddenChoice, HiddenFate};
 use crate::limits::{
     BYTES_PER_WORK, CHANGE_ATTEMPTS_MAX, FAILURES_BYTES_MAX, FAILURES_MAX, PASS_PAUSE_DOUBLINGS_MAX, PASS_PAUSE_FACTOR,
-    PASS_PAUSE_MAX, PASS_PAUSE_MIN, RANGE_WORK_MIN, REMOVALS_UNASKED_MAX, REMOVALS_UNASKED_PERCENT_MAX, UNSETTLED_MAX,
+    PASS_PAUSE_MAX, PASS_PAUSE_MIN, RANGE_WORK_MIN, UNSETTLED_MAX,
 };
+use crate::verify::{Summary, Tally};
 
 /// The places of one migration.
 #[derive(Clone, Copy)]
@@ -116,7 +122,8 @@ impl Progress {
         let stage = self.control.pass.stage;
         let open = |(range, state): (usize, &RangeState)| match state.stage == stage {
             true => (!state.is_done).then_some((range, state.holder)),
-            false => (stage != Stage::Removing || state.findings.removals > 0).then_some((range, Holder::default())),
+            false => (stage != Stage::Removing || keys_to_remove(&self.control.pass, state) > 0)
+                .then_some((range, Holder::default())),
         };
         self.ranges.iter().enumerate().filter_map(open).collect()
     }
@@ -159,14 +166,19 @@ impl Progress {
     /// Says why the migration into `bucket` does not advance.
     pub(crate) fn trouble(&self, bucket: &str) -> Option<String> {
         match &self.control {
+            Control { stopped, .. } if crate::identity::is_astray(&self.control) => stopped.clone(),
             Control { stopped: Some(reason), .. } => {
                 Some(format!("{reason}. The migration is stopped until `cairn migrate resume {bucket}`"))
             }
             Control { problem: Some((_, problem)), .. } => Some(problem.clone()),
             Control { held_removals: 0, .. } => None,
-            Control { held_removals, .. } => Some(format!(
-                "the source no longer lists versions of {held_removals} copied keys. If they were deleted on purpose, \
-                 run `cairn migrate resume {bucket} --allow-removals`"
+            Control { held_removals, hidden, .. } => Some(format!(
+                "the source no longer lists versions of {held_removals} copied keys, with {} bytes. Clients see all \
+                 copies, and none is destroyed. If the source has lost them, mend it: the next pass ends the hold. If \
+                 the source was emptied after the move, keep the copies with `cairn migrate finish {bucket} \
+                 --keep-hidden`. If the keys must go, hide them with `cairn migrate resume {bucket} --allow-removals`, \
+                 or free them for good with `cairn migrate finish {bucket} --yes`",
+                hidden.bytes
             )),
         }
     }
@@ -182,12 +194,13 @@ impl Progress {
     }
 
     /// Drops the orders and decisions from before a restore. The source may have been emptied since, so the next pass
-    /// removes nothing without the operator.
+    /// hides nothing without the operator.
     pub(crate) fn forget_orders(&mut self) {
         if self.control.pass.stage != Stage::Detaching {
             self.close_pass();
         }
         self.control.allowed_removals = 0;
+        self.control.accepted_losses = Volume::default();
         self.control.held_removals = 0;
         self.control.holds_all_removals = true;
     }
@@ -200,6 +213,8 @@ impl Progress {
         control.is_pass_requested &= kind == PassKind::Verify;
         if kind != PassKind::Copy {
             control.proof.clear();
+            control.needs_hidden_choice = false;
+            control.pass.doubts_absences = control.held_removals > 0;
         }
         // New keys often all fall into one range, so a source that has doubled is divided anew.
         let surveyed = control.division.surveyed.as_ref().map_or(0, |mark| work_of(mark.amount));
@@ -220,30 +235,103 @@ impl Progress {
         self.control.problem = None;
     }
 
-    /// Decides about the removals, once all ranges are copied.
-    pub(crate) fn end_copying(&mut self, now: UnixMillis) {
-        let Findings { removals, present, .. } = self.findings();
-        self.control.total = Some(self.walked());
-        let unasked = removals.saturating_sub(self.control.allowed_removals);
-        let are_many = unasked > REMOVALS_UNASKED_MAX && unasked * 100 > present * REMOVALS_UNASKED_PERCENT_MAX;
-        let is_held = are_many || self.control.holds_all_removals && unasked > 0;
-        self.control.holds_all_removals &= is_held;
-        self.control.held_removals = if is_held { removals } else { 0 };
-        if is_held || removals == 0 { self.end_removing(now) } else { self.enter(Stage::Removing, now) }
+    /// Decides about the hold, once all ranges are copied. `can_hide` is false in the middle of an upgrade, when the stage
+    /// `Removing` would let an older replicator destroy copies.
+    pub(crate) fn end_copying(&mut self, now: UnixMillis, can_hide: bool) {
+        let findings = self.findings();
+        let total = self.walked();
+        let control = &mut self.control;
+        control.total = Some(total);
+        if control.allowed_removals > 0 {
+            control.accepted_losses = Volume { keys: take(&mut control.allowed_removals), ..control.hidden };
+        }
+        // A replicator of release 0.2.0 counts only `removals`.
+        control.hidden = Volume { keys: findings.hidden.keys.max(findings.removals), ..findings.hidden };
+        control.accepted_losses = control.accepted_losses.at_most(control.hidden);
+        let losses = Losses {
+            present: Volume { keys: findings.present, versions: 0, bytes: findings.present_bytes },
+            hidden: control.hidden,
+            accepted: control.accepted_losses,
+            unheld_keys: control.unheld_keys,
+            is_listing_empty: findings.listed == 0 && total.versions == 0,
+            is_restored: control.holds_all_removals,
+        };
+        let is_held = losses.hold().is_some();
+        control.holds_all_removals &= is_held;
+        control.held_removals = if is_held { control.hidden.keys } else { 0 };
+        control.unheld_keys = if is_held { control.unheld_keys } else { control.hidden.keys };
+        control.pass.doubts_absences = is_held && control.pass.disposal.is_none();
+        let hides = can_hide && findings.removals > 0 && !control.pass.doubts_absences;
+        if hides { self.enter(Stage::Removing, now) } else { self.end_removing(now) }
     }
 
-    /// Records the pass as complete, and sets the time of the next one.
-    pub(crate) fn end_removing(&mut self, now: UnixMillis) {
-        let was_idle = self.ranges.iter().all(|state| state.copied.versions + state.removed_versions == 0);
-        self.control.findings = self.findings();
+    /// Stores the verdict of a comparison. If `may_detach`, the hidden copies are freed or kept as the order says.
+    pub(crate) fn end_proof(&mut self, mut summary: Summary, may_detach: bool, now: UnixMillis) {
         let control = &mut self.control;
-        (control.complete_pass, control.completed, control.allowed_removals) = (control.pass.number, Some(now), 0);
+        let leftovers = Leftovers {
+            is_held: control.held_removals > 0,
+            counted: control.hidden.versions,
+            proved: summary.hidden.versions,
+        };
+        let fate = leftovers.fate(control.pass.kind, HiddenChoice::of(&control.pass));
+        control.needs_hidden_choice = control.pass.is_finishing() && fate.is_none();
+        if control.pass.doubts_absences {
+            summary.hidden = control.hidden.into();
+        }
+        let next = match fate.filter(|_| may_detach) {
+            None => Stage::Idle,
+            Some(HiddenFate::Freed) if summary.hidden.versions > 0 => Stage::Removing,
+            Some(fate) => {
+                summary.hidden.fate = fate;
+                Stage::Detaching
+            }
+        };
+        control.pass.is_freeing = next == Stage::Removing;
+        control.proof = json_of(&summary);
+        control.is_proof_outdated = false;
+        self.enter(next, now);
+    }
+
+    fn end_freeing(&mut self, now: UnixMillis) {
+        if let Ok(mut summary) = serde_json::from_slice::<Summary>(&self.control.proof) {
+            summary.hidden.fate = HiddenFate::Freed;
+            summary.hidden.freed_versions = self.ranges.iter().map(|state| state.removed_versions).sum();
+            self.control.proof = json_of(&summary);
+        }
+        self.enter(Stage::Detaching, now);
+    }
+
+    /// Records the pass as complete, and sets the time of the next one. After the proof, detaches instead.
+    pub(crate) fn end_removing(&mut self, now: UnixMillis) {
+        if self.control.pass.is_freeing {
+            return self.end_freeing(now);
+        }
+        let findings = self.findings();
+        let was_idle = self.ranges.iter().all(|state| state.copied.versions == 0)
+            && findings.hidden == self.control.findings.hidden;
+        self.control.findings = findings;
+        let control = &mut self.control;
+        control.complete_pass = control.pass.number;
+        control.completed = Some(now);
         control.is_proof_outdated |= !was_idle || !control.findings.unsettled.is_empty();
         control.idle_passes = if was_idle { control.idle_passes.saturating_add(1) } else { 0 };
         let pause = pause_after(now.since(control.pass.began), control.idle_passes);
         control.next_pass = UnixMillis(now.0 + pause.as_millis() as u64);
         self.enter(if self.control.pass.is_finishing() { Stage::Verifying } else { Stage::Idle }, now);
     }
+}
+
+/// Returns the most keys whose copies the stage `Removing` hides or frees in one range. The source may have lost further
+/// keys since they were counted.
+pub(crate) fn keys_to_remove(pass: &PassState, range: &RangeState) -> u64 {
+    match pass.is_freeing {
+        true => Tally::decode(range.tally.clone()).map_or(0, |tally| tally.hidden.keys),
+        false => range.findings.removals,
+    }
+}
+
+fn json_of(summary: &Summary) -> Bytes {
+    serde_json::to_vec(summary).expect("a summary has a JSON form").into()
 }
 
 fn pause_after(pass: Duration, idle_passes: u32) -> Duration {
@@ -262,6 +350,9 @@ pub(crate) fn add_findings(sum: &mut Findings, later: Findings) {
     sum.conflicts += later.conflicts;
     sum.removals += later.removals;
     sum.present += later.present;
+    sum.present_bytes = sum.present_bytes.saturating_add(later.present_bytes);
+    sum.listed += later.listed;
+    sum.hidden = sum.hidden.plus(later.hidden);
     for failure in later.failures {
         let bytes: usize = sum.failures.iter().chain([&failure]).map(|kept| kept.key.len() + kept.reason.len()).sum();
         if sum.failures.len() < FAILURES_MAX && bytes <= FAILURES_BYTES_MAX {

@@ -7,7 +7,7 @@ use cairn_imports::progress::{
 use cairn_types::UnixMillis;
 use cairn_types::record::Record;
 
-use super::{Progress, add_findings, pause_after};
+use super::{Progress, Summary, Volume, add_findings, pause_after};
 use crate::limits::{LISTED_KEY_BYTES_MAX, UNSETTLED_BYTES_MAX};
 
 /// Returns a pass whose only range is copied.
@@ -18,33 +18,53 @@ fn copied(findings: Findings) -> Progress {
     progress
 }
 
+/// Returns a pass that has found `removals` new losses among 1,000 keys.
+fn lost(removals: u64) -> Progress {
+    let hidden = Volume { keys: removals, versions: removals, bytes: 0 };
+    copied(Findings { removals, hidden, present: 1_000, listed: 1, ..Findings::default() })
+}
+
 #[test]
-fn removals_wait_only_if_they_exceed_both_100_keys_and_one_percent() {
-    for (removals, present, allowed, is_held) in [
-        (100, 100, 0, false),
-        (101, 101, 0, true),
-        (200, 20_000, 0, false),
-        (201, 20_000, 0, true),
-        (500, 1_000, 500, false),
-        (1_000, 1_000, 500, true),
-    ] {
-        let mut progress = copied(Findings { removals, present, ..Findings::default() });
-        progress.control.allowed_removals = allowed;
-        progress.end_copying(UnixMillis(1));
-        let expected = if is_held { (Stage::Idle, removals) } else { (Stage::Removing, 0) };
-        assert_eq!((progress.control.pass.stage, progress.control.held_removals), expected, "{removals} of {present}");
+fn a_pass_hides_copies_unless_it_is_held_or_the_format_has_no_marks() {
+    for (removals, can_hide, expected) in
+        [(100, true, (Stage::Removing, 0)), (100, false, (Stage::Idle, 0)), (101, true, (Stage::Idle, 101))]
+    {
+        let mut progress = lost(removals);
+        progress.end_copying(UnixMillis(1), can_hide);
+        assert_eq!((progress.control.pass.stage, progress.control.held_removals), expected);
+        assert!(!progress.control.pass.is_freeing);
     }
 }
 
 #[test]
 fn after_a_restore_even_one_removal_waits_until_a_pass_finds_none_or_it_is_allowed() {
     for (removals, allowed, is_held) in [(1, 0, true), (0, 0, false), (1, 1, false), (2, 1, true)] {
-        let mut progress = copied(Findings { removals, present: 1_000, ..Findings::default() });
+        let mut progress = lost(removals);
         progress.control.holds_all_removals = true;
+        progress.control.hidden = Volume { keys: allowed, versions: allowed, bytes: 0 };
         progress.control.allowed_removals = allowed;
-        progress.end_copying(UnixMillis(1));
+        progress.end_copying(UnixMillis(1), true);
         assert_eq!(progress.control.held_removals > 0, is_held, "{removals} removals, {allowed} allowed");
         assert_eq!(progress.control.holds_all_removals, is_held);
+    }
+}
+
+#[test]
+fn copies_are_freed_only_after_a_verdict_that_detaches() {
+    for (may_detach, stages) in [(false, vec![Stage::Idle]), (true, vec![Stage::Removing, Stage::Detaching])] {
+        let mut progress = lost(1);
+        progress.control.pass.kind = PassKind::Finish;
+        progress.end_copying(UnixMillis(1), true);
+        progress.end_removing(UnixMillis(2));
+        assert_eq!((progress.control.pass.stage, progress.control.pass.is_freeing), (Stage::Verifying, false));
+        let summary = Summary { hidden: progress.control.hidden.into(), ..Summary::default() };
+        progress.end_proof(summary, may_detach, UnixMillis(3));
+        let mut seen = vec![progress.control.pass.stage];
+        if progress.control.pass.is_freeing {
+            progress.end_removing(UnixMillis(4));
+            seen.push(progress.control.pass.stage);
+        }
+        assert_eq!(seen, stages);
     }
 }
 

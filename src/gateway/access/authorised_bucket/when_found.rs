@@ -191,11 +191,13 @@ impl AuthorisedBucket<WhenFound> {
         key: &ObjectKey,
         version_id: Option<&VersionId>,
     ) -> Result<Admitted, S3Error> {
-        // A change names the latest version to the shard, so it needs the outdated copies above that version removed.
+        // A change names the latest version to the shard, so it needs the outdated copies above that version hidden.
         let is_read = self.exchange.facts.parts.method.is_safe();
+        let mut is_prepared = false;
         loop {
             let found = self.find_with(Symlinks::Keep, key, version_id.cloned(), BodyRange::Nothing).await?;
-            let is_stored = !found.is_foreign() && (is_read || version_id.is_some() || found.is_latest());
+            let is_stored =
+                !found.is_foreign() && (is_read || is_prepared || version_id.is_some() || found.is_latest());
             if is_stored || !self.is_migrating() {
                 return Ok(found);
             }
@@ -204,6 +206,7 @@ impl AuthorisedBucket<WhenFound> {
                 retry_on_change!(self, self.prepare_read(key, version_id))?;
             } else {
                 retry_on_change!(self, self.prepare_change(key, version_id, IfMissing::Fails))?;
+                is_prepared = true;
             }
         }
     }

@@ -103,6 +103,21 @@ impl Sides for World {
         false
     }
 
+    #[boxed]
+    async fn unhidden(&self, _: &cairn_types::ObjectKey, head: HeadRow) -> Result<Option<HeadRow>, ThroughError> {
+        Ok(Some(head))
+    }
+
+    #[boxed]
+    async fn unlisted(&self, _: &cairn_types::ObjectKey, _: HeadRow) -> Result<Option<HeadRow>, ThroughError> {
+        Ok(None)
+    }
+
+    #[boxed]
+    async fn may_hide_markers(&self) -> bool {
+        false
+    }
+
     fn is_spent(&self) -> bool {
         self.calls.load(Ordering::Relaxed) >= self.calls_max
     }
