@@ -59,7 +59,7 @@ impl Importer {
             if number > 1 {
                 let key = sides.object_key()?;
                 sides = Cow::Owned(match wanted {
-                    Wanted::All => self.read_key(&key).await?,
+                    Wanted::All => self.read_anew(&sides).await?,
                     Wanted::Id(id) => self.read_named_key(&key, Some(id)).await?,
                 });
             }
@@ -176,7 +176,12 @@ impl<'a> Round<'a> {
             self.plan_again(Clues::default()).await?;
         }
         // Without the latest version, an older one would pass for it: in an outage, and after a forced finish.
-        let latest = self.plan.entries.iter().position(|fate| *fate != Fate::Echo).filter(|_| !self.plan.is_claimed);
+        let latest = self
+            .plan
+            .entries
+            .iter()
+            .position(|fate| !matches!(fate, Fate::Echo | Fate::LeftOut))
+            .filter(|_| !self.plan.is_claimed);
         let mut result = Ok(());
         for (at, entry) in sides.entries.iter().enumerate() {
             let is_needed_by_all = Some(at) == latest;

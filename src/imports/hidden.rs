@@ -1,7 +1,8 @@
 //! Finds a key that the source serves, but leaves out of its listings. MinIO hides `a/b` while the key `a` exists.
 //!
-//! Only a client can name such a key. Passes and the proof go by listings, so the proof reports its copy as extra.
+//! This file serves the client that names such a key. Passes and the proof read it through `second_look`.
 
+use bytes::Bytes;
 use cairn_catalog::rows::VersionRow;
 use cairn_remotes::{Provenance, is_plain_key};
 use cairn_runtime::boxed;
@@ -39,7 +40,11 @@ impl Importer {
         Ok(if again.entries.is_empty() { KeySides { entries, ..sides } } else { again })
     }
 
-    async fn entry_by_head(&self, name: ObjectName<'_>, rows: &[VersionRow]) -> Result<Option<Entry>, SourceError> {
+    pub(crate) async fn entry_by_head(
+        &self,
+        name: ObjectName<'_>,
+        rows: &[VersionRow],
+    ) -> Result<Option<Entry>, SourceError> {
         let head = match self.source().head(name).await {
             Err(SourceError::Missing) => return Ok(None),
             head => head?,
@@ -54,15 +59,22 @@ impl Importer {
     fn copy_below(&self, latest: &Entry, rows: &[VersionRow]) -> Option<Entry> {
         let copy = rows.iter().find(|row| self.rules().owns(row))?;
         let listed = listed_as(copy);
-        (listed.id != latest.id() && listed.modified.seconds() == latest.modified?.seconds()).then(|| Entry {
-            key: latest.key.clone(),
-            kind: if copy.is_marker() { EntryKind::DeleteMarker } else { EntryKind::Object },
-            version_id: Some(listed.id),
-            size: Some(copy.facts.size),
-            modified: Some(listed.modified),
-            etag: listed.etag,
-            ..Entry::default()
-        })
+        (listed.id != latest.id() && listed.modified.seconds() == latest.modified?.seconds())
+            .then(|| entry_of_copy(&latest.key, copy))
+    }
+}
+
+/// Returns the original of `copy` as a noncurrent version of the source's key.
+pub(crate) fn entry_of_copy(key: &Bytes, copy: &VersionRow) -> Entry {
+    let listed = listed_as(copy);
+    Entry {
+        key: key.clone(),
+        kind: if copy.is_marker() { EntryKind::DeleteMarker } else { EntryKind::Object },
+        version_id: Some(listed.id),
+        size: Some(copy.facts.size),
+        modified: Some(listed.modified),
+        etag: listed.etag,
+        ..Entry::default()
     }
 }
 

@@ -13,6 +13,7 @@
 //! # Limits
 //! [`limits`].
 
+mod absent;
 mod check;
 mod copy;
 mod describe;
@@ -23,14 +24,20 @@ mod importer;
 pub mod limits;
 mod plan;
 pub mod progress;
+mod restore;
+mod second_look;
+mod settle;
 pub mod through;
 mod transfer;
 
+pub use absent::Absence;
 pub use check::checked;
 pub use copy::{Copied, SetAside, Wanted};
-pub use describe::{Description, Tags, TranslatedAcl, class_of, translate_acl};
+pub use describe::{Description, Tags, TranslatedAcl, class_of, is_refused_tag, translate_acl};
 pub use error::ImportError;
 pub use importer::Importer;
 pub use plan::{
-    Conflict, Fate, KeyPlan, KeySides, Placement, RowFate, StandIn, id_of, is_copy_of, listed_as, selected,
+    Conflict, Fate, Kept, KeyPlan, KeySides, Placement, RowFate, StandIn, id_of, is_copy_of, listed_as, selected,
 };
+pub use plan::{Remedy, Side, Turn};
+pub use second_look::Sighting;

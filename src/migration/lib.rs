@@ -5,7 +5,7 @@
 //!
 //! # Invariants
 //! A stored cursor never passes a key that is neither done nor counted as set aside. An outage sets nothing aside.
-//! A pass counts its removals before it makes the first one.
+//! A copy whose original is gone is hidden. It is freed only after the proof of `finish`.
 //!
 //! # Crash
 //! A replicator stores nothing of its own, and every step may be repeated.
@@ -15,13 +15,18 @@
 
 pub mod admin;
 mod buckets;
+pub mod expiry;
+pub mod hidden;
+mod identity;
 mod job;
 pub mod limits;
+mod own_object;
 mod phases;
 pub mod plan;
 mod problems;
 mod progress;
 mod proof_error;
+mod second_listing;
 pub mod settings;
 mod task;
 pub mod verify;

@@ -23,6 +23,12 @@ pub(crate) const BUSY_LOOK_PAUSE: Duration = Duration::from_millis(200);
 /// Shortest pause between looks for each migration that exists. So a replicator makes at most 50 idle looks a second.
 pub(crate) const LOOK_PAUSE_PER_BUCKET: Duration = Duration::from_millis(20);
 
+/// Pause between two checks of who answers at the source's address, while a pass runs.
+pub(crate) const SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(60);
+
+/// The same while the pass fails, or is stopped because the address leads to a wrong store.
+pub(crate) const TROUBLED_SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(3);
+
 /// Time for which a replicator without the folder waits for another one to take the lead, before it reports the folder.
 pub(crate) const LEADER_WAIT: Duration = Duration::from_secs(3);
 
@@ -110,7 +116,7 @@ pub(crate) const SHOWN_KEY_BYTES_MAX: usize = 400;
 pub(crate) const UNSETTLED_MAX: usize = 16;
 pub(crate) const UNSETTLED_BYTES_MAX: usize = 128;
 
-/// A pass waits for the operator if it would remove more keys than both this number and this share of the copied keys.
+/// A pass holds the migration if it would hide more keys than both this number and this share of the copied keys.
 pub(crate) const REMOVALS_UNASKED_MAX: u64 = 100;
 pub(crate) const REMOVALS_UNASKED_PERCENT_MAX: u64 = 1;
 
@@ -159,3 +165,35 @@ pub(crate) const LARGE_BODIES_AT_ONCE: usize = 8;
 /// Migrations whose progress a status page reads, with two queries each. Of the others, the page reads those that the
 /// job has reported as failed.
 pub(crate) const EXAMINED_MIGRATIONS_MAX: usize = 32;
+
+/// Keys that the operator can name, and their bytes. The list fits into one request, and into a bucket document that
+/// every gateway caches.
+pub(crate) const NAMED_KEYS_MAX: usize = 5_000;
+pub(crate) const NAMED_KEYS_BYTES_MAX: usize = 128 << 10;
+
+/// Lifecycle rules that a finding names. With their numbers, they fit into the detail of a setting.
+pub(crate) const EXPIRING_RULES_MAX: usize = 4;
+
+/// Further listings of a source whose exact count differs from the comparison's.
+pub(crate) const RECOUNTS_MAX: usize = 2;
+
+/// Pages of such a listing between two looks at the count. A source that still changes ends the listing early.
+pub(crate) const PAGES_BETWEEN_COUNTS: usize = 16;
+
+/// Findings that `finish --accept` takes from one report. Each replicator holds 16 bytes for each.
+pub const ACCEPTED_FINDINGS_MAX: u64 = 1_000_000;
+
+/// Files of a report that are read at once.
+pub(crate) const REPORT_FILES_AT_ONCE: usize = 8;
+
+/// Bytes of a line that is read from a report. A line with the longest listed key has far fewer.
+pub(crate) const REPORT_LINE_BYTES_MAX: usize = 1 << 20;
+
+/// Bytes of a report's `summary.json` that are read. Its lists are bounded, and take a few KiB.
+pub(crate) const REPORT_SUMMARY_BYTES_MAX: usize = 1 << 20;
+
+/// Keys that one request for conflicts may name. They must fit into an admin request.
+pub const NAMED_CONFLICTS_MAX: usize = 100;
+
+/// Time after which a search for conflicts answers, so that the command can show its progress.
+pub(crate) const CONFLICT_SEARCH_STEP: Duration = Duration::from_secs(10);

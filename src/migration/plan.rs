@@ -11,6 +11,7 @@ use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_model::buckets::{Bucket, Migration};
 use cairn_objects::{ObjectError, ReadRequest};
+use cairn_remotes::ListingStyle;
 use cairn_runtime::boxed;
 use cairn_sources::{Entry, EntryKind, ListQuery, Rates, Source};
 use cairn_types::ObjectKey;
@@ -19,9 +20,10 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
 use crate::admin::{Chosen, Selection};
+use crate::expiry::{Expiring, LaterRules};
 use crate::limits::{PLAN_EXAMPLES_MAX, PLAN_LOOKUPS_AT_ONCE, PLAN_STEP_TIME};
 use crate::settings::{self, Setting, SourceSettings};
-use crate::verify::shortened;
+use crate::verify::{Reservation, shortened};
 use crate::{ProofError, buckets};
 
 #[derive(Serialize, Deserialize)]
@@ -39,6 +41,9 @@ pub struct PlanPosition {
     bucket: String,
     /// The key after which the source's listing begins.
     after: Vec<u8>,
+    /// Whether the bucket will have lifecycle rules, which each step then reads again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_rules: bool,
 }
 
 #[derive(Serialize, Deserialize, Default, Debug)]
@@ -65,6 +70,15 @@ pub struct BucketPlan {
     pub settings: Vec<Setting>,
     /// The setting for which `start` would be refused.
     pub obstacle: Option<String>,
+    /// The changes to an existing target that cannot be undone.
+    #[serde(default)]
+    pub effects: Vec<settings::Effect>,
+    /// The versions that lifecycle rules would expire at once. A listing shows no tags, so rules for tags count none.
+    #[serde(default)]
+    pub expiring: Expiring,
+    /// The reservations of the later verdict that are known already.
+    #[serde(default)]
+    pub reservations: Vec<Reservation>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -107,12 +121,16 @@ impl Perform for PlanMigration {
         {
             return Ok(MigrationPlan { buckets: Vec::new(), notes: vec![note], next: next_bucket });
         }
-        let mut plan = BucketPlan::begin(&by.model, &all[at], &from).await?;
+        let (mut plan, rules) = BucketPlan::begin(&by.model, &all[at], &from).await?;
         let source = by.model.sources().open(&all[at].migration.source).map_err(ProofError::from)?;
         let requests_per_second = self.requests_per_second.and_then(NonZeroU64::new);
         source.set_limits(Rates { requests_per_second, ..Rates::default() }, 1);
         let notes = if from.after.is_empty() { all[at].doubts() } else { Vec::new() };
-        let next = plan.count_step(&by.model, &*source.background(), &all[at], from).await?;
+        if from.after.is_empty() {
+            plan.reservations.extend(blind_spot(&by.model, &all[at].migration, &*source.background()).await?);
+        }
+        let next = plan.count_step(&by.model, &*source.background(), &all[at], from, rules.as_ref()).await?;
+        plan.note_expiry();
         Ok(MigrationPlan { buckets: vec![plan], notes, next: next.or(next_bucket) })
     }
 }
@@ -132,8 +150,13 @@ impl MigrationPlan {
 }
 
 impl BucketPlan {
-    /// Returns a part without counts. Only a bucket's first part has the settings.
-    async fn begin(model: &Model, chosen: &Chosen, from: &PlanPosition) -> Result<Self, ProofError> {
+    /// Returns a part without counts. Only a bucket's first part has the settings. Also returns the lifecycle rules
+    /// that will be in force after `finish`.
+    async fn begin(
+        model: &Model,
+        chosen: &Chosen,
+        from: &PlanPosition,
+    ) -> Result<(Self, Option<LaterRules>), ProofError> {
         let migration = &chosen.migration;
         let bucket =
             chosen.bucket.clone().unwrap_or_else(|| settings::unborn_bucket(&chosen.name, &chosen.owner).into());
@@ -143,12 +166,20 @@ impl BucketPlan {
             target_exists: chosen.bucket.is_some(),
             ..Self::default()
         };
+        if !from.after.is_empty() && !from.has_rules {
+            return Ok((plan, None));
+        }
+        let source = SourceSettings::read(model, migration).await?;
+        let settings = settings::preview(model, &bucket, migration, &source).await?;
+        let rules = settings.later_lifecycle.as_ref().and_then(|rules| LaterRules::of(model, rules));
         if from.after.is_empty() {
-            let source = SourceSettings::read(model, migration).await?;
-            let settings = settings::preview(model, &bucket, migration, &source).await?;
+            plan.reservations.clone_from(&settings.reservations);
+            if bucket.migration().is_none() {
+                plan.effects.clone_from(&settings.effects);
+            }
             (plan.obstacle, plan.settings) = (settings.obstacle(), settings.list);
         }
-        Ok(plan)
+        Ok((plan, rules))
     }
 
     /// Counts pages for a while. Returns the position of the next step in this bucket.
@@ -158,6 +189,7 @@ impl BucketPlan {
         source: &dyn Source,
         chosen: &Chosen,
         from: PlanPosition,
+        rules: Option<&LaterRules>,
     ) -> Result<Option<PlanPosition>, ProofError> {
         let (migration, clock) = (&chosen.migration, &model.context().clock);
         let query = ListQuery {
@@ -172,7 +204,14 @@ impl BucketPlan {
             let keys: Vec<_> = page
                 .entries
                 .chunk_by(|one, next| one.key == next.key)
-                .filter_map(|entries| self.count_key(migration, entries))
+                .filter_map(|entries| {
+                    let key = self.count_key(migration, entries)?;
+                    if let Some(rules) = rules {
+                        let wanted = &entries[..selected(migration, entries)];
+                        self.expiring.add(&rules.among_entries(&key, wanted, clock.wall()));
+                    }
+                    Some(key)
+                })
                 .collect();
             if let Some(bucket) = &chosen.bucket {
                 self.count_in_target(model, bucket, &keys).await?;
@@ -182,7 +221,7 @@ impl BucketPlan {
             match (page.next, page.entries.last()) {
                 (None, _) => return Ok(None),
                 (Some(_), Some(last)) if is_late => {
-                    return Ok(Some(PlanPosition { after: last.key.to_vec(), ..from }));
+                    return Ok(Some(PlanPosition { after: last.key.to_vec(), has_rules: rules.is_some(), ..from }));
                 }
                 (next, _) => cursor = next,
             }
@@ -227,7 +266,14 @@ impl BucketPlan {
         self.concerns.entry(concern).or_default().add(Affected { count: 1, first_keys });
     }
 
+    fn note_expiry(&mut self) {
+        self.reservations.retain(|reservation| reservation.kind != Reservation::EXPIRY);
+        self.reservations.extend(Reservation::expiry(&self.expiring));
+    }
+
     fn add(&mut self, part: Self) {
+        self.expiring.add(&part.expiring);
+        self.note_expiry();
         self.keys += part.keys;
         self.versions += part.versions;
         self.delete_markers += part.delete_markers;
@@ -246,6 +292,19 @@ impl Affected {
         self.first_keys.dedup();
         self.first_keys.truncate(PLAN_EXAMPLES_MAX);
     }
+}
+
+/// Names the keys that this kind of source may keep from the proof.
+async fn blind_spot(
+    model: &Model,
+    migration: &Migration,
+    source: &dyn Source,
+) -> Result<Option<Reservation>, ProofError> {
+    let Some(address) = migration.source.as_s3() else { return Ok(None) };
+    if model.remotes().bucket(&address.remote, &address.bucket).await?.listing_style() == ListingStyle::Folders {
+        return Ok(Some(Reservation::one_listing()));
+    }
+    Ok(source.hides_nested_keys().await?.then(Reservation::hidden_keys))
 }
 
 /// Returns the gravest concern.

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 
+use cairn_imports::ImportError;
 use cairn_jobs::JobError;
 use cairn_metadata::MetadataError;
 use cairn_model::admin::AdminError;
@@ -32,7 +33,7 @@ macro_rules! convert {
     )+};
 }
 
-convert!(KeyError, MetadataError, ObjectError, RemoteError, S3Error, SourceError);
+convert!(ImportError, KeyError, MetadataError, ObjectError, RemoteError, S3Error, SourceError);
 
 impl From<CallError> for ProofError {
     fn from(error: CallError) -> Self {

@@ -14,18 +14,20 @@ use cairn_metadata::Route;
 use cairn_model::buckets::Migration;
 use cairn_remotes::limits::{EMPTY_PAGES_MAX, PAGE_ENTRIES_MAX};
 use cairn_runtime::boxed;
-use cairn_sources::{Cursor, Entry, ListQuery, Page, Source};
+use cairn_sources::{Cursor, Entry, ListQuery, Page, Source, Versions};
 use cairn_text::output::printable;
 use cairn_types::ObjectKey;
 
 use crate::buckets::deadline;
 use crate::limits::{LISTED_KEY_BYTES_MAX, SHOWN_KEY_BYTES_MAX};
+use crate::second_listing::SecondListing;
 use crate::task::{Task, spawn};
 
 /// The keys of the source. The next page is read while the caller works on this one.
 pub(crate) struct SourceKeys {
     source: Arc<dyn Source>,
     migration: Arc<Migration>,
+    versions: Versions,
     /// The bounds, as keys of the source.
     after: Bytes,
     last: Option<Bytes>,
@@ -38,10 +40,22 @@ pub(crate) struct SourceKeys {
 impl SourceKeys {
     /// Begins to list `span`, with a first page of `first_page` entries.
     pub(crate) fn new(source: Arc<dyn Source>, migration: Arc<Migration>, span: KeySpan, first_page: usize) -> Self {
+        Self::of(migration.versions(), source, migration, span, first_page)
+    }
+
+    /// Works like [`Self::new`], with the listing that shows `versions`.
+    pub(crate) fn of(
+        versions: Versions,
+        source: Arc<dyn Source>,
+        migration: Arc<Migration>,
+        span: KeySpan,
+        first_page: usize,
+    ) -> Self {
         let at_source = |key: Bytes| Bytes::from([migration.source_prefix.as_bytes(), &key].concat());
         let (passed, last) = (span.after.map(at_source), span.last.map(at_source));
         let after = passed.clone().unwrap_or_default();
-        let mut keys = Self { source, migration, after, last, passed, entries: VecDeque::new(), next_page: None };
+        let mut keys =
+            Self { source, migration, versions, after, last, passed, entries: VecDeque::new(), next_page: None };
         keys.ask(None, first_page.min(PAGE_ENTRIES_MAX));
         keys
     }
@@ -64,8 +78,9 @@ impl SourceKeys {
 
     fn ask(&mut self, cursor: Option<Cursor>, max: usize) {
         let (source, migration, after) = (Arc::clone(&self.source), Arc::clone(&self.migration), self.after.clone());
+        let versions = self.versions;
         let list = async move {
-            let (prefix, versions) = (migration.source_prefix.as_str(), migration.versions());
+            let prefix = migration.source_prefix.as_str();
             Ok(source.list(ListQuery { prefix, delimiter: "", after: &after, versions, max }, cursor).await?)
         };
         self.next_page = Some(spawn("migration listing", Box::pin(list)));
@@ -112,6 +127,9 @@ pub(crate) struct Walk {
     rows: Table<VersionRow>,
     tombstones: Table<TombstoneRow>,
     end: VersionCursor,
+    second: SecondListing,
+    /// The next key of the first listing or of this bucket, while keys of `second` come before it.
+    paired: Option<KeySides>,
 }
 
 /// The rows of a local table that are read and not yet handed out.
@@ -143,14 +161,29 @@ impl Walk {
             end: span.last.as_ref().map(behind).filter(|end| *end < prefix_end).unwrap_or(prefix_end),
             rows: Table { read: VecDeque::new(), next: start.clone() },
             tombstones: Table { read: VecDeque::new(), next: start },
+            second: SecondListing::new(importer.clone(), span.clone(), first_page),
+            paired: None,
             source: SourceKeys::new(Arc::clone(importer.source()), Arc::clone(importer.migration()), span, first_page),
             listed: None,
             importer,
         }
     }
 
+    /// Checks every key against the source's listing of current keys.
+    pub(crate) fn checked(mut self) -> Self {
+        self.second.check_all_keys();
+        self
+    }
+
     /// Returns both sides of the next key. After an error or a cancelled call, begin a new walk.
     pub(crate) async fn next(&mut self) -> Result<Option<KeySides>, ImportError> {
+        if self.paired.is_none() {
+            self.paired = self.next_pair().await?;
+        }
+        self.second.next(&mut self.paired).await
+    }
+
+    async fn next_pair(&mut self) -> Result<Option<KeySides>, ImportError> {
         if self.listed.is_none() {
             self.listed = self.source.next().await?;
         }

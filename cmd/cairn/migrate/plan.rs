@@ -11,7 +11,7 @@ use super::{flag, limit_arguments, places};
 use crate::admin::arguments::api_command;
 use crate::admin::signed_client::SignedClient;
 
-const CLOSING: &str = "\
+pub(super) const CLOSING: &str = "\
 A listing does not show SSE-C objects, objects that the remote's key may not read, or metadata above Cairn's limits.
 The migration sets these aside. Incomplete multipart uploads are not copied.
 Nothing was changed.
@@ -68,10 +68,22 @@ fn text(plan: &MigrationPlan) -> String {
     }
     let left_out = plan.notes.iter().map(|note| format!("\n{}\n", printable(note)));
     let notes: String = plan.buckets.iter().map(notes).chain(left_out).collect();
+    let notes =
+        notes + &super::verify::reservations(plan.buckets.iter().map(|one| (&one.target[..], &one.reservations[..])));
     format!("{}{notes}\n{CLOSING}", table(["SOURCE", "TARGET", "KEYS", "VERSIONS", "DELETE MARKERS", "BYTES"], &rows))
 }
 
 fn notes(bucket: &BucketPlan) -> String {
+    let mut notes = remarks(bucket);
+    notes.extend(bucket.effects.iter().map(|effect| format!("cannot be undone: {}", effect.text)));
+    if notes.is_empty() {
+        String::new()
+    } else {
+        format!("\n{}:\n  {}\n", printable(&bucket.source), notes.join("\n  "))
+    }
+}
+
+pub(super) fn remarks(bucket: &BucketPlan) -> Vec<String> {
     let mut notes: Vec<_> = bucket.settings.iter().map(ToString::to_string).collect();
     notes.extend((bucket.left_out > 0).then(|| format!("versions that the options leave out: {}", bucket.left_out)));
     notes.extend((bucket.versions == 0).then(|| super::status::NOTHING_SELECTED.to_owned()));
@@ -88,9 +100,5 @@ fn notes(bucket: &BucketPlan) -> String {
         notes.push(format!("{meaning}: {} ({})", affected.count, affected.first_keys.join(", ")));
     }
     notes.extend(bucket.obstacle.iter().map(|obstacle| format!("`start` would be refused: {obstacle}")));
-    if notes.is_empty() {
-        String::new()
-    } else {
-        format!("\n{}:\n  {}\n", printable(&bucket.source), notes.join("\n  "))
-    }
+    notes
 }

@@ -1,7 +1,7 @@
 //! `cairn migrate verify`: compares a bucket with its source.
 
 use anyhow::{Context as _, Result, ensure};
-use cairn_migration::verify::{Bodies, Summary, VerifyMigration};
+use cairn_migration::verify::{Bodies, Reservation, Summary, VerifyMigration};
 use cairn_text::output::{OutputFormat, fields, printable, table};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
@@ -38,7 +38,39 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
     Ok(())
 }
 
+/// Buckets that a reservation names before it only counts the others.
+const NAMED_BUCKETS_MAX: usize = 3;
+
 pub(super) fn text(summary: &Summary) -> String {
+    text_without_reservations(summary) + &reservations([(&summary.bucket[..], &summary.reservations[..])])
+}
+
+/// Prints each reservation once. If there are several buckets, the line says which of them it concerns.
+pub(super) fn reservations<'a>(buckets: impl IntoIterator<Item = (&'a str, &'a [Reservation])>) -> String {
+    let buckets: Vec<_> = buckets.into_iter().collect();
+    let mut merged: Vec<(&str, Vec<String>)> = Vec::new();
+    for (bucket, reservations) in &buckets {
+        for Reservation { text, .. } in *reservations {
+            match merged.iter_mut().find(|(known, _)| known == text) {
+                Some((_, names)) => names.push(printable(bucket)),
+                None => merged.push((text, vec![printable(bucket)])),
+            }
+        }
+    }
+    let line = |(text, names): &(&str, Vec<String>)| {
+        let whose = match names.len() {
+            _ if buckets.len() == 1 => String::new(),
+            count if count == buckets.len() => "all buckets: ".to_owned(),
+            count if count <= NAMED_BUCKETS_MAX => format!("{}: ", names.join(", ")),
+            count => format!("{} and {} more: ", names[..NAMED_BUCKETS_MAX].join(", "), count - NAMED_BUCKETS_MAX),
+        };
+        format!("  {whose}{}\n", printable(text))
+    };
+    let lines: String = merged.iter().map(line).collect();
+    if lines.is_empty() { lines } else { format!("\nReservations:\n{lines}") }
+}
+
+pub(super) fn text_without_reservations(summary: &Summary) -> String {
     let counts = [
         (summary.adjusted, "adjusted"),
         (summary.left_out, "left out"),
@@ -52,15 +84,17 @@ pub(super) fn text(summary: &Summary) -> String {
         counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!(", {count} {word}")).collect();
     let Bodies { read_again, checksum, size_only } = summary.bodies;
     let mut lines = vec![
-        ("result", if summary.equal { "equal" } else { "NOT EQUAL" }.to_owned()),
+        ("result", summary.verdict()),
         ("source", format!("{}: {} versions, {} bytes", printable(&summary.source), summary.versions, summary.bytes)),
         ("versions", format!("{} matching{others}", summary.matching)),
         ("bodies", format!("{read_again} read again, {checksum} by checksum, {size_only} by size only")),
         ("keys changed by clients", summary.changed_by_clients.to_string()),
     ];
+    lines.extend((!summary.ways.is_empty()).then(|| ("source asked by", printable(&summary.ways.join(", ")))));
     lines.extend(summary.settings.iter().map(|setting| ("setting", setting.to_string())));
     lines.push(("report", format!("s3://{}", printable(&summary.report))));
-    let text = fields(&Vec::from_iter(lines.iter().map(|(name, value)| (*name, value.as_str()))));
+    let text = fields(&Vec::from_iter(lines.iter().map(|(name, value)| (*name, value.as_str()))))
+        + &super::restore::kept_text(summary);
     if summary.findings.is_empty() {
         return text;
     }

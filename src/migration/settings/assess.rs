@@ -1,5 +1,6 @@
 //! Compares each setting in three states: at the source, in the target, and when it was last copied.
 
+use bytes::Bytes;
 use cairn_catalog::rows::VersioningMode;
 use cairn_model::Model;
 use cairn_model::buckets::{Bucket, Configured, Migration};
@@ -8,12 +9,13 @@ use cairn_s3::configuration::parse_public_access_block;
 use cairn_s3::lock::ObjectLockConfiguration;
 use cairn_types::record::Record;
 
+use super::effects::{self, Effect, LOCK_WITHHELD};
 use super::kind::Kind;
 use super::memory::{Memory, Remembered};
 use super::policy::is_preset;
 use super::source::Found;
 use super::translate::{Mapping, Translation, translate};
-use super::{Setting, SettingResult, Settings, SourceSettings};
+use super::{Setting, SettingResult, Settings, SourceSettings, quota, switched_off};
 use crate::ProofError;
 
 const NOT_UNDERSTOOD: &str = "the source answers InvalidArgument, and seems to lack the feature";
@@ -35,7 +37,7 @@ pub(super) struct Assessment {
     /// The memory after the changes.
     pub(super) memory: Memory,
     /// The bucket after the changes, because one setting can depend on another.
-    bucket: Bucket,
+    pub(super) bucket: Bucket,
 }
 
 impl Assessment {
@@ -53,6 +55,7 @@ impl Assessment {
             bucket: bucket.access.name.as_str(),
             prefix: &migration.prefix,
             had_objects: memory.had_objects,
+            keeps_lock: !effects::may_lock(migration, memory.had_objects),
             source_block: source.block(),
             has_minio_policy: source.has_minio_policy,
         };
@@ -72,7 +75,12 @@ impl Assessment {
                     Some(Setting::new(kind, SettingResult::SetInCairn, MINIO_TEXT))
                 }
                 (_, None) => {
-                    let translation = Box::pin(translate(model, &all.bucket, &mapping, kind, found)).await?;
+                    let mut translation = Box::pin(translate(model, &all.bucket, &mapping, kind, found)).await?;
+                    if kind == Kind::LIFECYCLE {
+                        let acts = switched_off::has_enabled_rule(&translation);
+                        all.settings.advice.extend(acts.then_some(switched_off::ADVICE));
+                        switched_off::keep(&mut translation, all.copied_lifecycle());
+                    }
                     let needs_deny = kind == Kind::POLICY
                         && (translation.has_deny || translation.is_obstacle)
                         && Memory::has_policy_for_other_keys(bucket, migration);
@@ -93,7 +101,21 @@ impl Assessment {
             }
             all.settings.list.extend(setting);
         }
+        all.settings.reservations.extend(source.unread());
+        quota::assess(source, bucket, migration, &mut all.memory, &mut all.settings);
+        let own_rules = bucket.document(Kind::LIFECYCLE.name());
+        all.settings.later_lifecycle = own_rules.or(all.memory.waiting_lifecycle.as_ref()).cloned();
         Ok(all)
+    }
+
+    /// Returns the rules that the migration has read last. After `finish` they are the bucket's, unless they have changed.
+    fn copied_lifecycle(&self) -> Option<&Bytes> {
+        if !self.earlier.is_finished {
+            return self.earlier.waiting_lifecycle.as_ref();
+        }
+        let kind = Kind::LIFECYCLE;
+        let copy = self.earlier.settings.get(kind.name())?.copy;
+        self.bucket.document(kind.name()).filter(|_| copy == kind.fingerprint_in(&self.bucket))
     }
 
     /// A hidden policy can hold a `Deny`, and a hidden rule can demand a KMS key. So the target needs its own.
@@ -182,6 +204,9 @@ impl Assessment {
                 None => here.and_then(|_| result(SettingResult::Different, "the source has no such setting")),
             };
         };
+        if mapping.keeps_lock && effects::between(&self.bucket, &changed).iter().any(Effect::locks) {
+            return result(SettingResult::Different, LOCK_WITHHELD);
+        }
         last.source = source;
         if !waits {
             last.is_own |= here != last.copy && !self.earlier.changing.iter().any(|name| name == kind.name());
@@ -193,7 +218,7 @@ impl Assessment {
             return result(SettingResult::NotKept, &[losses, notes].concat().join("; "));
         }
         let kept = if waits { SettingResult::AtFinish } else { SettingResult::Equal };
-        here.or(wanted).and_then(|_| result(kept, &notes.join("; ")))
+        result(kept, &notes.join("; ")).filter(|_| here.or(wanted).is_some() || !notes.is_empty())
     }
 }
 

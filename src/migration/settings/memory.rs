@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::query::ListPosition;
-use cairn_catalog::rows::MigrationId;
+use cairn_catalog::rows::{MigrationId, Quota};
 use cairn_model::Model;
 use cairn_model::buckets::{Bucket, Migration};
 use cairn_objects::ListRequest;
@@ -31,6 +31,10 @@ record! {
         6 => pub changing: Vec<String>,
         /// The target's prefix. A later start can inherit the migration's id with a wider or narrower one.
         7 => pub prefix: String,
+        /// The source's quota, which starts at `finish`.
+        55 => pub waiting_quota: Option<Quota>,
+        /// Keys of the source that passes ask for by name, sorted.
+        56 => pub named_keys: Vec<String>,
     }
 }
 
@@ -47,7 +51,7 @@ record! {
 impl Memory {
     /// Returns the stored memory, or a new one for a migration that has copied nothing yet.
     pub(super) async fn of(model: &Model, bucket: &Bucket, migration: &Migration) -> Result<Self, ProofError> {
-        let earlier = match Self::stored(bucket).filter(|stored| stored.migration == migration.id) {
+        let earlier = match Self::stored_by(bucket, migration) {
             Some(stored) if stored.prefix == migration.prefix => return Ok(stored),
             Some(stored) if migration.prefix.starts_with(&stored.prefix) => return Ok(stored.keeping_policy(migration)),
             Some(stored) if !stored.prefix.starts_with(&migration.prefix) => stored.keeping_policy(migration),
@@ -57,7 +61,16 @@ impl Memory {
         let first = ListRequest { prefix, delimiter: Bytes::new(), after: ListPosition::Start, max: 1 };
         let exists = bucket.id != BucketId::default();
         let had_objects = exists && !model.objects().list_versions(&bucket.view(), first).await?.entries.is_empty();
-        Ok(Self { migration: migration.id, had_objects, prefix: migration.prefix.clone(), ..earlier })
+        Ok(Self { migration: migration.id, had_objects, ..earlier.for_prefix_of(migration) })
+    }
+
+    /// Drops the settings that wait for `finish`, because they were read for other keys.
+    fn for_prefix_of(self, migration: &Migration) -> Self {
+        Self { prefix: migration.prefix.clone(), waiting_lifecycle: None, waiting_quota: None, ..self }
+    }
+
+    pub(super) fn stored_by(bucket: &Bucket, migration: &Migration) -> Option<Self> {
+        Self::stored(bucket).filter(|stored| stored.migration == migration.id)
     }
 
     fn stored(bucket: &Bucket) -> Option<Self> {
@@ -76,7 +89,7 @@ impl Memory {
         if let Some(policy) = self.settings.get_mut(Kind::POLICY.name()) {
             policy.is_own |= policy.copy.is_some();
         }
-        Self { prefix: migration.prefix.clone(), ..self }
+        self.for_prefix_of(migration)
     }
 }
 

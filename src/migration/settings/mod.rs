@@ -8,15 +8,19 @@
 //! Every call can be dropped and repeated. Each write names the configuration version from which it was computed.
 
 mod assess;
+mod effects;
 mod kind;
 mod lifecycle;
 mod memory;
 mod policy;
+mod quota;
 mod source;
+mod switched_off;
 mod translate;
 
 use std::fmt;
 
+use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;
 use cairn_catalog::query::BucketFound;
 use cairn_catalog::reply::Refusal;
@@ -31,33 +35,48 @@ use cairn_types::{AccountId, CanonicalId};
 use serde::{Deserialize, Serialize};
 
 use self::assess::Assessment;
+pub use self::effects::{Effect, EffectKind};
 use self::kind::Kind;
 use self::memory::Memory;
 pub use self::source::SourceSettings;
 use crate::ProofError;
 use crate::buckets::{deadline, load};
 use crate::limits::{SETTING_DETAIL_CHARACTERS_MAX, SETTING_WRITES_MAX};
+use crate::verify::Reservation;
 
 /// The settings that at least one side has.
 #[derive(Default, Debug)]
 pub struct Settings {
     pub list: Vec<Setting>,
+    /// The changes to an existing bucket that cannot be undone.
+    pub effects: Vec<Effect>,
+    pub reservations: Vec<Reservation>,
+    /// The stored form of the lifecycle rules that will be in force after `finish`.
+    pub later_lifecycle: Option<Bytes>,
+    /// For the notes of `start`.
+    advice: Vec<&'static str>,
     obstacles: Vec<Kind>,
 }
 
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct Setting {
-    /// The name of S3's sub-resource, such as `cors`.
+    /// The name of S3's sub-resource, such as `cors`. Or else `quota`, `object-count` or `lifecycle-expiry`.
     pub name: String,
     pub result: SettingResult,
     pub detail: String,
+    /// For a finding: a digest of the setting on both sides. After a change of either, the finding is a new one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub state: String,
+    /// Whether `finish --accept` has named this finding.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepted: bool,
 }
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 #[serde(rename_all = "kebab-case")]
 pub enum SettingResult {
     Equal,
-    /// Lifecycle rules that wait for `finish`.
+    /// Lifecycle rules or a quota that wait for `finish`.
     AtFinish,
     SetInCairn,
     /// A setting that a migration only reports.
@@ -79,8 +98,12 @@ impl SettingResult {
 
 impl Setting {
     fn new(kind: Kind, result: SettingResult, detail: &str) -> Self {
+        Self::named(kind.name(), result, detail)
+    }
+
+    pub(crate) fn named(name: &str, result: SettingResult, detail: &str) -> Self {
         let detail = printable(detail).chars().take(SETTING_DETAIL_CHARACTERS_MAX).collect();
-        Self { name: kind.name().to_owned(), result, detail }
+        Self { name: name.to_owned(), result, detail, state: String::new(), accepted: false }
     }
 }
 
@@ -96,7 +119,8 @@ impl fmt::Display for Setting {
             SettingResult::Conflict => "is in conflict",
             SettingResult::Unknown => "cannot be read at the source",
         };
-        write!(f, "{} {result}{}{}", self.name, if self.detail.is_empty() { "" } else { ": " }, self.detail)
+        write!(f, "{} {result}{}{}", self.name, if self.detail.is_empty() { "" } else { ": " }, self.detail)?;
+        f.write_str(if self.accepted { " (accepted)" } else { "" })
     }
 }
 
@@ -110,7 +134,12 @@ impl Settings {
 
     pub fn notes(&self) -> Vec<String> {
         let is_notable = |setting: &&Setting| setting.result != SettingResult::Equal || !setting.detail.is_empty();
-        self.list.iter().filter(is_notable).map(ToString::to_string).collect()
+        self.list
+            .iter()
+            .filter(is_notable)
+            .map(ToString::to_string)
+            .chain(self.advice.iter().map(ToString::to_string))
+            .collect()
     }
 }
 
@@ -130,12 +159,13 @@ pub async fn preview(
     source: &SourceSettings,
 ) -> Result<Settings, ProofError> {
     let bucket = model.accounts().apply_to(bucket.clone().into()).await?;
-    Ok(Assessment::of(model, &bucket, migration, source).await?.settings)
+    let assessment = Assessment::of(model, &bucket, migration, source).await?;
+    Ok(Settings { effects: effects::between(&bucket, &assessment.bucket), ..assessment.settings })
 }
 
 /// Compares the present settings of both sides. Changes nothing.
 #[boxed]
-pub(crate) async fn compare(model: &Model, bucket: &Bucket, migration: &Migration) -> Result<Vec<Setting>, ProofError> {
+pub(crate) async fn compare(model: &Model, bucket: &Bucket, migration: &Migration) -> Result<Settings, ProofError> {
     let source = SourceSettings::read(model, migration).await?;
     let bucket = load(model, bucket.id).await?;
     let Assessment { mut settings, changes, .. } = Assessment::of(model, &bucket, migration, &source).await?;
@@ -143,8 +173,42 @@ pub(crate) async fn compare(model: &Model, bucket: &Bucket, migration: &Migratio
         if let Some((kind, _)) = changes.iter().find(|(kind, _)| kind.name() == setting.name) {
             *setting = Setting::new(*kind, SettingResult::Different, "the source's present setting is not copied");
         }
+        let found = source.found.iter().find(|(kind, _)| kind.name() == setting.name && setting.result.is_finding());
+        if let Some((kind, found)) = found {
+            let both = [found.fingerprint(*kind), kind.fingerprint_in(&bucket)].map(|side| side.map_or(0, |sum| sum.0));
+            setting.state = format!("{:032x}{:032x}", both[0], both[1]);
+        }
     }
-    Ok(settings.list)
+    Ok(settings)
+}
+
+/// Returns the stored form of the lifecycle rules that begin to act when the migration ends.
+pub(crate) fn later_lifecycle(bucket: &Bucket, migration: &Migration) -> Option<Bytes> {
+    let own = bucket.document(Kind::LIFECYCLE.name()).cloned();
+    own.or_else(|| Memory::stored_by(bucket, migration)?.waiting_lifecycle).filter(|_| migration.ending.is_none())
+}
+
+/// Returns the keys of the source that the operator has named, sorted.
+pub(crate) fn named_keys(bucket: &Bucket, migration: &Migration) -> Vec<String> {
+    Memory::stored_by(bucket, migration).map(|memory| memory.named_keys).unwrap_or_default()
+}
+
+#[boxed]
+pub(crate) async fn store_named_keys(
+    model: &Model,
+    bucket: &Bucket,
+    migration: &Migration,
+    keys: Vec<String>,
+) -> Result<(), ProofError> {
+    for _ in 0..SETTING_WRITES_MAX {
+        let bucket = load(model, bucket.id).await?;
+        if named_keys(&bucket, migration) == keys {
+            return Ok(());
+        }
+        let memory = Memory { named_keys: keys.clone(), ..Memory::of(model, &bucket, migration).await? };
+        try_store(model, &bucket, memory::DOCUMENT, Configured::document(memory.encode())).await?;
+    }
+    Err(keeps_changing())
 }
 
 /// Brings the target's settings up to date, except for lifecycle rules. Call it before the first import.
@@ -155,6 +219,9 @@ pub async fn copy(
     migration: &Migration,
     source: &SourceSettings,
 ) -> Result<Settings, ProofError> {
+    if migration.restore.is_some() {
+        return Ok(Settings::default());
+    }
     for _ in 0..SETTING_WRITES_MAX {
         let bucket = load(model, bucket.id).await?;
         let Assessment { settings, changes, mut earlier, memory, .. } =
@@ -177,13 +244,20 @@ pub async fn copy(
     Err(keeps_changing())
 }
 
-/// Starts the lifecycle rules that the last [`copy`] has read, unless the target has rules of its own.
+/// Starts the lifecycle rules and the quota that the last [`copy`] has read, unless the target has its own.
 #[boxed]
 pub(crate) async fn start_lifecycle(model: &Model, bucket: &Bucket, migration: &Migration) -> Result<(), ProofError> {
+    // The bucket can still remember the rules of a cancelled migration.
+    if migration.restore.is_some() {
+        return Ok(());
+    }
     let kind = Kind::LIFECYCLE;
     for _ in 0..SETTING_WRITES_MAX {
         let bucket = load(model, bucket.id).await?;
         let mut memory = Memory::of(model, &bucket, migration).await?;
+        if quota::start(model, &bucket, &memory).await? {
+            continue;
+        }
         match memory.waiting_lifecycle.take() {
             _ if memory.is_finished => return Ok(()),
             Some(rules) if !bucket.has_lifecycle_rules() => {

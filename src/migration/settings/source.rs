@@ -3,7 +3,7 @@
 use cairn_model::Model;
 use cairn_model::buckets::Migration;
 use cairn_remotes::xml::Element;
-use cairn_remotes::{CallError, Fault, ObjectName, RemoteBucket};
+use cairn_remotes::{CallError, Fault, ObjectName, RemoteBucket, RemoteQuota};
 use cairn_runtime::boxed;
 use cairn_s3::acl::{AccessControlPolicy, RequestedGrantee};
 use cairn_s3::configuration::parse_public_access_block;
@@ -13,13 +13,16 @@ use futures::future::try_join_all;
 
 use super::kind::{Fingerprint, Kind};
 use crate::ProofError;
+use crate::verify::Reservation;
 
-/// Empty for a source that is no S3 bucket.
+/// Empty for a source that is no S3 bucket, and for a restore.
 #[derive(Default, Debug)]
 pub struct SourceSettings {
     pub(super) bucket: String,
     pub(super) found: Vec<(Kind, Found)>,
     pub(super) has_minio_policy: bool,
+    pub(super) quota: Option<RemoteQuota>,
+    pub(super) has_minio_quota: bool,
 }
 
 #[derive(Debug)]
@@ -37,14 +40,27 @@ pub(super) enum Found {
 impl SourceSettings {
     #[boxed]
     pub async fn read(model: &Model, migration: &Migration) -> Result<Self, ProofError> {
+        if migration.restore.is_some() {
+            return Ok(Self::default());
+        }
         let SourceAddress::S3(address) = &migration.source else { return Ok(Self::default()) };
-        let bucket = model.remotes().bucket(&address.remote, &address.bucket).await?;
+        let bucket = model.remotes().bucket(&address.remote, &address.bucket).await?.pinned_to(address.pin.as_ref());
         let kinds = Kind::ALL.into_iter().filter(|kind| *kind != Kind::Acl || migration.acls);
         let reads: Vec<_> = kinds.map(|kind| find(&bucket, kind)).collect();
         let found = try_join_all(reads).await?;
         let has_policy = found.iter().any(|one| matches!(one, (Kind::POLICY, Found::Document(_))));
         let has_minio_policy = has_policy && bucket.is_minio().await?;
-        Ok(Self { bucket: address.bucket.clone(), found, has_minio_policy })
+        let quota = bucket.quota().await?;
+        let has_minio_quota = matches!(quota, RemoteQuota::Limited { .. }) && bucket.is_minio().await?;
+        Ok(Self { bucket: address.bucket.clone(), found, has_minio_policy, quota: Some(quota), has_minio_quota })
+    }
+
+    /// Names the settings about which the source has given no clear answer.
+    pub(super) fn unread(&self) -> Option<Reservation> {
+        let unread = self.found.iter().filter(|(_, found)| matches!(found, Found::Unknown(_) | Found::NotUnderstood));
+        let names: Vec<_> = unread.map(|(kind, _)| kind.name()).collect();
+        let text = format!("the source has not shown these settings, so they are not copied: {}", names.join(", "));
+        (!names.is_empty()).then(|| Reservation::new("unread-settings", text))
     }
 
     /// Returns the source's public access block. If that is unknown, assumes that public rights have no effect there.
@@ -79,7 +95,6 @@ impl Found {
 
 async fn find(bucket: &RemoteBucket, kind: Kind) -> Result<(Kind, Found), CallError> {
     let found = match read_one(bucket, kind).await {
-        Err(error) if error.has_status(501) => Found::Unset,
         Err(error) if error.has_status(400) && error.has_code("InvalidArgument") => Found::NotUnderstood,
         Err(error) if matches!(error.fault(), Fault::Refused | Fault::Missing) => Found::Unknown(error.to_string()),
         answer => answer?,

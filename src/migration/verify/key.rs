@@ -5,6 +5,7 @@ use cairn_imports::{Conflict, Fate, ImportError, KeyPlan, KeySides, RowFate, Sta
 use cairn_remotes::RemoteEncryption;
 use cairn_sources::Entry;
 use cairn_types::VersionOrder;
+use cairn_types::s3::ChecksumType;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::Verifier;
@@ -16,6 +17,9 @@ const CHANGED: &str = "changed or removed while it was compared";
 impl Verifier {
     /// Returns a line for each version of the source, newest first, and then for each version that only Cairn has.
     pub(super) async fn compare_key<'a>(&self, sides: &'a KeySides) -> Result<Vec<Line<'a>>, ImportError> {
+        if let Some(pattern) = self.importer.migration().exclusion_of(&sides.key) {
+            return Ok(super::excluded::lines(sides, pattern));
+        }
         let plan = match self.importer.examine(sides).await {
             Err(ImportError::Changed | ImportError::SetAside(_)) => self.importer.plan(sides),
             plan => plan?,
@@ -50,12 +54,17 @@ impl Verifier {
             }
         }
         lines.extend(sides.rows.iter().zip(&unpaired).filter_map(|(row, fate)| only_here(row, fate)));
+        self.excuse_hidden(sides, &mut lines).await?;
+        if self.importer.migration().restore.is_some() {
+            super::restore::reword(&plan, &mut lines);
+        }
         if let Some(conflict) = plan.conflict {
             let at = lines.iter().position(|line| line.outcome == Outcome::Conflict).unwrap_or(0);
             if let Some(line) = lines.get_mut(at) {
                 line.note(Outcome::Conflict, &conflict.to_string());
             }
         }
+        super::census::note_sighting(sides, &mut lines);
         Ok(lines)
     }
 
@@ -136,6 +145,20 @@ impl Verifier {
         if !entry.class.is_empty() && class_of(&entry.class).is_none() {
             line.note(Outcome::Adjusted, "class unknown to Cairn");
         }
+        if !described.refused_tags.is_empty() {
+            line.note(
+                Outcome::Adjusted,
+                &format!("without tags that Cairn refuses: {}", described.refused_tags.join(" ")),
+            );
+        }
+        let is_kept = row.facts.checksums.iter().any(|kept| kept.kind == ChecksumType::Composite);
+        if let Some(lost) = head.checksums.iter().find(|sum| sum.kind() == ChecksumType::Composite && !is_kept) {
+            let algorithm = lost.value().algorithm();
+            line.note(
+                Outcome::Adjusted,
+                &format!("composite checksum ({algorithm}) not kept, as the parts were not served"),
+            );
+        }
         line.require(head.missing_metadata == 0, "metadata that the source withholds");
         let mode = row.meta.encryption.as_ref().map(|encryption| encryption.mode);
         if head.encryption == RemoteEncryption::Kms && mode == Some(EncryptionMode::Managed) {
@@ -204,6 +227,7 @@ fn only_here<'a>(row: &'a VersionRow, fate: &RowFate) -> Option<Line<'a>> {
         RowFate::Matched | RowFate::Replaced => return None,
         RowFate::Client => (Outcome::ChangedByClient, "written in Cairn"),
         RowFate::Earlier => (Outcome::LeftOut, "in the bucket before the migration"),
+        RowFate::Kept if row.settled.is_some() => (Outcome::ChangedByClient, "kept by `settle`"),
         RowFate::Kept => (Outcome::ChangedByClient, "replaced at the source by the write-back"),
         RowFate::Remove => (Outcome::Extra, "gone at the source"),
         RowFate::Blocked => (Outcome::Conflict, "gone or replaced at the source"),

@@ -8,15 +8,23 @@
 //! # Cancel safety
 //! Every call can be dropped and repeated.
 
+mod accepted;
 mod attributes;
 mod body;
 mod bookmark;
+mod census;
+mod count;
+mod excluded;
+mod hidden;
 mod key;
 mod line;
 mod report;
+mod reservation;
+mod restore;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod totals;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -26,17 +34,22 @@ use cairn_imports::{ImportError, Importer, KeySides};
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_model::delivery::Deliverer;
 use cairn_runtime::boxed;
-use cairn_types::ObjectKey;
+use cairn_types::Digest128;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
+pub use self::accepted::Acceptance;
+use self::accepted::Accepted;
 use self::bookmark::Bookmark;
 use self::line::{Line, Outcome};
 pub use self::report::VerifyOrder;
+pub use self::reservation::Reservation;
+pub use self::restore::KeptKeys;
 pub(crate) use self::summary::shortened;
 pub use self::summary::{Bodies, Finding, Summary, Tally};
 use crate::admin::{MigrationList, order_verify};
+use crate::expiry::LaterRules;
 use crate::limits::{KEY_REREADS_MAX, LARGE_BODIES_AT_ONCE};
 
 #[derive(Serialize, Deserialize)]
@@ -70,6 +83,11 @@ pub struct Verifier {
     /// One for each key that is being compared.
     bookmarks: Mutex<BTreeMap<Bytes, Bookmark>>,
     large_bodies: Semaphore,
+    /// Read before the first comparison.
+    accepted: tokio::sync::OnceCell<Accepted>,
+    later_rules: Option<LaterRules>,
+    rules_digest: Digest128,
+    doubts_absences: bool,
 }
 
 /// The result for one key.
@@ -81,31 +99,39 @@ pub struct Examined {
 
 impl Verifier {
     pub fn new(importer: Importer, deliverer: Deliverer, order: VerifyOrder) -> Self {
+        let rules = crate::settings::later_lifecycle(importer.bucket(), importer.migration());
         Self {
+            later_rules: rules.as_ref().and_then(|rules| LaterRules::of(importer.model(), rules)),
+            rules_digest: Digest128::of(0, &rules.unwrap_or_default()),
             importer,
             deliverer: deliverer.for_administrator(),
             order,
             bookmarks: Mutex::default(),
+            accepted: tokio::sync::OnceCell::new(),
             large_bodies: Semaphore::new(LARGE_BODIES_AT_ONCE),
+            doubts_absences: false,
         }
     }
 
     #[boxed]
     pub async fn examine(&self, listed: &KeySides) -> Result<Examined, ImportError> {
+        self.accepted().await.map_err(|error| ImportError::Outage(error.to_string()))?;
         let (mut sides, mut rereads) = (Cow::Borrowed(listed), 0);
         loop {
-            let lines = self.compare_key(&sides).await?;
+            let mut lines = self.compare_key(&sides).await?;
             let is_doubtful = rereads < KEY_REREADS_MAX && lines.iter().any(|line| line.outcome.is_finding());
-            if is_doubtful && let Some(fresh) = self.read_again(&sides.key).await? {
+            if is_doubtful && let Some(fresh) = self.read_again(&sides).await? {
                 let has_changed =
                     fresh.entries != sides.entries || fresh.rows != sides.rows || fresh.tombstones != sides.tombstones;
+                let has_changed = has_changed || fresh.sighting != sides.sighting;
                 // No listing shows a change of tags, or a body that was damaged on its way.
                 if has_changed || rereads == 0 && lines.iter().any(|line| line.outcome >= Outcome::Different) {
                     (sides, rereads) = (Cow::Owned(fresh), rereads + 1);
                     continue;
                 }
             }
-            return Ok(self.close(&sides.key, &lines));
+            self.accept(&sides.key, &mut lines);
+            return Ok(self.with_census(&sides, &lines, self.close(&sides.key, &lines)));
         }
     }
 
@@ -119,7 +145,8 @@ impl Verifier {
         for line in &mut lines {
             line.note(Outcome::SetAside, reason);
         }
-        self.close(&sides.key, &lines)
+        self.accept(&sides.key, &mut lines);
+        self.with_census(sides, &lines, self.close(&sides.key, &lines))
     }
 
     fn close(&self, key: &Bytes, lines: &[Line<'_>]) -> Examined {
@@ -129,9 +156,8 @@ impl Verifier {
     }
 
     /// Returns `None` for a key that one side cannot look up.
-    async fn read_again(&self, key: &Bytes) -> Result<Option<KeySides>, ImportError> {
-        let Ok(key) = ObjectKey::parse(key.clone()) else { return Ok(None) };
-        match self.importer.read_key(&key).await {
+    async fn read_again(&self, sides: &KeySides) -> Result<Option<KeySides>, ImportError> {
+        match self.importer.read_anew(sides).await {
             Err(ImportError::SetAside(_)) => Ok(None),
             read => read.map(Some),
         }

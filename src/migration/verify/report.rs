@@ -11,7 +11,8 @@ use cairn_s3::encryption::RequestedEncryption;
 use cairn_types::record::record;
 use cairn_types::{AccountId, BucketName, ObjectKey, UnixMillis};
 
-use super::line::TITLES;
+use super::accepted::{self, Acceptance, FINDINGS_FOLDER};
+use super::line::{Outcome, TITLES};
 use super::{Summary, Tally, Verifier};
 use crate::limits::REPORT_PREFIX_BYTES_MAX;
 use crate::{ProofError, buckets, settings};
@@ -27,6 +28,8 @@ record! {
         4 => pub report_prefix: String,
         /// The owner of both buckets. A report names every key, so no other account may get it.
         5 => pub owner: AccountId,
+        /// Needs format 3.
+        65 => pub accept: Option<Acceptance>,
     }
 }
 
@@ -71,6 +74,11 @@ impl Verifier {
     /// Writes one CSV file. A repeat replaces it. The names sort in the order of the keys.
     #[boxed]
     pub(crate) async fn write_lines(&self, range: u8, chunk: u32, lines: &[u8]) -> Result<(), ProofError> {
+        let findings = accepted::findings_among(lines);
+        if !findings.is_empty() {
+            let body = [TITLES, &findings].concat();
+            self.write(format!("{FINDINGS_FOLDER}{range:02}-{chunk:08}.csv"), "text/csv", body.into()).await?;
+        }
         let body = [TITLES.as_bytes(), lines].concat();
         self.write(format!("versions/{range:02}-{chunk:08}.csv"), "text/csv", body.into()).await
     }
@@ -79,17 +87,24 @@ impl Verifier {
     #[boxed]
     pub async fn conclude(&self, tally: &Tally, files: &[(u8, u32)]) -> Result<Summary, ProofError> {
         let (model, bucket, migration) = (self.importer.model(), self.importer.bucket(), self.importer.migration());
-        let settings = settings::compare(model, bucket, migration).await?;
+        let totals = self.totals(tally).await?;
+        let compared = settings::compare(model, bucket, migration).await?;
+        let settings = [compared.list, totals.findings].concat();
         let summary = Summary {
             bucket: crate::plan::place(&buckets::name_of(bucket), &migration.prefix),
             source: crate::plan::place(&migration.source, &migration.source_prefix),
             deep: self.order.deep,
+            ways: totals.ways,
+            reservations: [totals.reservations, compared.reservations].concat(),
             started: self.order.started.to_string(),
             ended: model.context().clock.wall().to_string(),
             report: self.place(),
             files: files.iter().map(|(_, chunks)| u64::from(*chunks)).sum(),
             ..tally.summary(settings)
         };
+        let mut summary = Summary { migration: accepted::name_of(migration), ..summary };
+        self.accepted().await?.mark_settings(&mut summary.settings);
+        let summary = summary.with_accepted(tally.count(Outcome::Accepted));
         let json = serde_json::to_string_pretty(&summary).expect("a summary has only texts and numbers") + "\n";
         self.write("summary.json".to_owned(), "application/json", json.into()).await?;
         Ok(summary)

@@ -6,6 +6,8 @@ use cairn_text::output::printable;
 use cairn_types::record::record;
 use serde::{Deserialize, Serialize};
 
+use super::Reservation;
+use super::census::Census;
 use super::line::{BodyEvidence, Line, Outcome};
 use crate::limits::{FINDING_TEXT_BYTES_MAX, FINDINGS_SHOWN_MAX};
 use crate::settings::Setting;
@@ -21,6 +23,9 @@ record! {
         4 => pub changed_keys: u64,
         5 => pub bodies: Bodies,
         6 => pub findings: Vec<Finding>,
+        55 => pub census: Census,
+        30 => pub hidden: cairn_remotes::Volume,
+        50 => pub kept: Option<super::KeptKeys>,
     }
 }
 
@@ -49,7 +54,12 @@ record! {
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Default, Debug)]
 #[serde(default)]
 pub struct Summary {
+    /// False if findings were accepted.
     pub equal: bool,
+    /// The versions and settings whose findings `finish --accept` has named.
+    pub accepted: u64,
+    /// Tells this migration from others into the same bucket.
+    pub migration: String,
     pub bucket: String,
     pub source: String,
     pub deep: bool,
@@ -71,10 +81,18 @@ pub struct Summary {
     pub set_aside: u64,
     /// Counts keys.
     pub changed_by_clients: u64,
+    /// The copies that the source no longer has.
+    pub hidden: crate::hidden::HiddenSummary,
     pub bodies: Bodies,
     /// The first ones.
     pub findings: Vec<Finding>,
     pub settings: Vec<Setting>,
+    /// The ways in which the source was asked for its keys.
+    pub ways: Vec<String>,
+    pub reservations: Vec<Reservation>,
+    /// Set if a restore has left keys as they were.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept: Option<super::KeptKeys>,
 }
 
 impl Tally {
@@ -100,6 +118,8 @@ impl Tally {
                 });
             }
         }
+        tally.kept = super::KeptKeys::of(key, lines);
+        tally.hidden = super::hidden::volume_of(lines);
         tally.changed_keys = tally.count(Outcome::ChangedByClient).min(1);
         tally
     }
@@ -111,6 +131,9 @@ impl Tally {
             *self.results.entry(result.clone()).or_default() += count;
         }
         self.changed_keys += other.changed_keys;
+        self.census.add(&other.census);
+        self.hidden = self.hidden.plus(other.hidden);
+        super::KeptKeys::add(&mut self.kept, other.kept.as_ref());
         self.bodies.read_again += other.bodies.read_again;
         self.bodies.checksum += other.bodies.checksum;
         self.bodies.size_only += other.bodies.size_only;
@@ -139,6 +162,8 @@ impl Tally {
             conflicts: self.count(Outcome::Conflict),
             set_aside: self.count(Outcome::SetAside),
             changed_by_clients: self.changed_keys,
+            hidden: self.hidden.into(),
+            kept: self.kept.clone(),
             bodies: self.bodies.clone(),
             findings: self.findings.clone(),
             settings,
@@ -146,7 +171,7 @@ impl Tally {
         }
     }
 
-    fn count(&self, outcome: Outcome) -> u64 {
+    pub(super) fn count(&self, outcome: Outcome) -> u64 {
         self.results.get(outcome.word()).copied().unwrap_or(0)
     }
 }

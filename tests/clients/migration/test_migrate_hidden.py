@@ -115,7 +115,9 @@ def test_a_key_that_no_listing_shows_is_served_and_its_copy_stays(migrate, cairn
             new.delete_object("a/b", VersionId=old.head_object("a/b")["VersionId"])
     with refused(404, "NoSuchKey"):
         new.get("a/nowhere")
-    assert findings(migration.failing("finish")) == {"a/b": "extra", "a/copied": "extra"}
+    migration.wait()
+    proof = migration.command("verify")["proof"]
+    assert proof["equal"] and "hidden keys by name (2)" in proof["ways"]
     assert (new.get("a/copied"), set(new.arrived())) == (b"old", {"a", "a/b", "a/copied"})
     old.delete_object("a", VersionId=cover)
     migration.finish()
