@@ -10,15 +10,17 @@ use cairn_s3::auth::sign::{Signer, UnsignedRequest};
 use cairn_s3::auth::uri_encode_path;
 use cairn_s3::payload::PayloadMode;
 use http::{HeaderName, HeaderValue, Request, Response, header};
-use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use crate::call::{Call, Payload};
 use crate::error::{CallError, Fault, Refusal, printable};
 use crate::limits::{DOCUMENT_BYTES_MAX, DOCUMENT_WAIT_MAX, RETRY_PAUSES};
+use crate::loop_mark::LoopMark;
 use crate::server::{BucketRoute, ListingStyle, Signing};
+use crate::statement::Target;
+use crate::store_signs::{StorePin, astray_answer};
 use crate::vendor::Vendor;
-use crate::xml::{Element, has_root};
+use crate::xml::Element;
 
 /// The client of a bucket on another server. Clones are cheap and share the connections. All calls are safe to cancel,
 /// but the server may still perform them.
@@ -27,6 +29,7 @@ pub struct RemoteBucket {
     route: Arc<BucketRoute>,
     retry: Retry,
     marks_loops: bool,
+    pin: Option<Arc<StorePin>>,
 }
 
 /// Says which failed calls are repeated for about a second. A call for the wrong region is always repeated.
@@ -41,7 +44,7 @@ pub enum Retry {
 
 impl RemoteBucket {
     pub(crate) fn new(route: Arc<BucketRoute>) -> Self {
-        Self { route, retry: Retry::Transient, marks_loops: false }
+        Self { route, retry: Retry::Transient, marks_loops: false, pin: None }
     }
 
     pub fn with_retry(self, retry: Retry) -> Self {
@@ -51,6 +54,11 @@ impl RemoteBucket {
     /// Adds `CDN-Loop: cairn` (RFC 8586) to each request. A gateway does not pass such a request on to its own source.
     pub fn with_loop_mark(self) -> Self {
         Self { marks_loops: true, ..self }
+    }
+
+    /// Lets each call fail whose answer comes from another store than the pinned one.
+    pub fn pinned_to(self, pin: Option<&StorePin>) -> Self {
+        Self { pin: pin.cloned().map(Arc::new), ..self }
     }
 
     /// Returns the region for which requests are signed.
@@ -67,11 +75,15 @@ impl RemoteBucket {
         self.route.settings.listing
     }
 
+    pub(crate) fn name(&self) -> &str {
+        &self.route.name
+    }
+
     pub(crate) fn vendor(&self) -> &Vendor {
         &self.route.vendor
     }
 
-    /// Sends a call, and returns its answer unread. Fails unless the status is 2xx.
+    /// Sends a call, and returns its answer unread. Fails unless its status and headers are those of a success.
     #[boxed]
     pub async fn open(&self, call: &Call<'_>) -> Result<Response<AnswerBody>, CallError> {
         self.repeat(|signing| self.attempt(call, signing)).await
@@ -86,27 +98,21 @@ impl RemoteBucket {
         .await
     }
 
-    /// Sends a call, and reads its answer. Also fails if an answer with the status 200 holds an error.
+    /// Sends a call, and reads its answer. Fails unless the whole answer is the operation's success.
     #[boxed]
     pub async fn send(&self, call: &Call<'_>) -> Result<Response<String>, CallError> {
         self.repeat(|signing| async move {
             let answer = self.read_document(self.attempt(call, signing).await?).await?;
-            if has_root(answer.body(), "Error") { Err(CallError::Refused(Refusal::of(&answer))) } else { Ok(answer) }
+            call.statement.check_body(&answer).map(|()| answer)
         })
         .await
     }
 
-    /// Sends a call whose answer must be an XML element named `root`. So a proxy's page never counts as an empty list.
+    /// Sends a call whose success is an XML document, and returns its root.
     #[boxed]
-    pub async fn element(&self, call: &Call<'_>, root: &str) -> Result<Element, CallError> {
+    pub async fn element(&self, call: &Call<'_>) -> Result<Element, CallError> {
         let text = self.send(call).await?.into_body();
-        Element::parse(&text).filter(|element| element.name == root).ok_or_else(|| unexpected(root, &text))
-    }
-
-    /// Does the same as [`Self::element`] with serde.
-    pub async fn xml<T: DeserializeOwned>(&self, call: &Call<'_>, root: &str) -> Result<T, CallError> {
-        let text = self.send(call).await?.into_body();
-        quick_xml::de::from_str(&text).ok().filter(|_| has_root(&text, root)).ok_or_else(|| unexpected(root, &text))
+        Element::parse(&text).ok_or_else(|| unexpected("whole document", &text))
     }
 
     async fn repeat<T, F>(&self, attempt: impl Fn(Arc<Signing>) -> F) -> Result<T, CallError>
@@ -115,7 +121,7 @@ impl RemoteBucket {
     {
         let mut pauses = RETRY_PAUSES.into_iter();
         loop {
-            let signing = Arc::clone(&self.route.signing.lock());
+            let signing = self.route.current_signing().await?;
             let error = match attempt(Arc::clone(&signing)).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
@@ -124,7 +130,7 @@ impl RemoteBucket {
                 (CallError::Refused(Refusal { status: 400, region: Some(named), .. }), _)
                     if *named != signing.region =>
                 {
-                    *self.route.signing.lock() = Signing::new(&self.route.settings, named);
+                    *self.route.signing.lock() = Signing::new(Arc::clone(&signing.keys), named);
                 }
                 (_, Retry::Transient) if error.is_transient() => {}
                 (_, Retry::UnlessThrottled) if error.is_transient() && error.fault() != Fault::Throttled => {}
@@ -135,22 +141,30 @@ impl RemoteBucket {
     }
 
     async fn attempt(&self, call: &Call<'_>, signing: Arc<Signing>) -> Result<Response<AnswerBody>, CallError> {
+        if self.pin.as_ref().is_some_and(|pin| pin.wrong_endpoint == self.route.settings.endpoint) {
+            return Err(CallError::Other("its address leads to a wrong store: see `cairn migrate status`".to_owned()));
+        }
         let request = self.sign(call, &signing.signer).map_err(|error| CallError::Invalid(error.to_string()))?;
         let http = if call.writes() { &self.route.connections.writes } else { &self.route.connections.reads };
         let sent = self.clock().wall();
         let answer = http.send(request).await?;
+        if let Some(astray) = astray_answer(self.pin.as_deref(), &answer) {
+            return Err(CallError::Astray(astray));
+        }
         self.vendor().note(answer.headers());
         if !answer.status().is_success() {
-            return Err(CallError::Refused(Refusal::of(&self.read_document(answer).await?)));
+            return Err(call.statement.refusal(&self.read_document(answer).await?));
         }
+        call.statement.check_head(answer.status(), answer.headers())?;
         self.route.clock_offset.note(answer.headers(), sent..=self.clock().wall());
         Ok(answer)
     }
 
     fn sign(&self, call: &Call<'_>, signer: &Signer) -> Result<Request<RequestBody>, BodyError> {
-        let path = match call.key {
-            "" if !self.route.path.is_empty() => self.route.path.clone(),
-            key => format!("{}/{}", self.route.path, uri_encode_path(key.as_bytes())),
+        let path = match (call.statement.target, call.key) {
+            (Target::Path(path), _) => path.to_owned(),
+            (_, "") if !self.route.path.is_empty() => self.route.path.clone(),
+            (_, key) => format!("{}/{}", self.route.path, uri_encode_path(key.as_bytes())),
         };
         let query = call.query_for(self.vendor());
         let target = query.as_ref().map_or_else(|| path.clone(), |query| format!("{path}?{query}"));
@@ -162,13 +176,13 @@ impl RemoteBucket {
             ),
             Payload::Stream { length, open } => (RequestBody::Stream(open()), *length, PayloadMode::Unsigned),
         };
-        let mut request = Request::builder().method(&call.method).uri(target).body(body)?;
+        let mut request = Request::builder().method(&call.statement.method).uri(target).body(body)?;
         let headers = request.headers_mut();
         headers.insert(header::HOST, self.route.connections.reads.endpoint().host_header());
         for (name, value) in &call.headers {
             headers.try_insert(HeaderName::try_from(name)?, HeaderValue::from_bytes(value)?)?;
         }
-        let unsigned = UnsignedRequest { method: &call.method, path: &path, query: query.as_deref() };
+        let unsigned = UnsignedRequest { method: &call.statement.method, path: &path, query: query.as_deref() };
         signer.sign_headers(unsigned, headers, mode, self.clock().wall())?;
         // Proxies may change the following headers, so they are not signed.
         if call.writes() {
@@ -177,9 +191,9 @@ impl RemoteBucket {
         if call.accepts_gzip {
             headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
         }
-        if self.marks_loops {
-            headers.insert("cdn-loop", HeaderValue::from_static("cairn"));
-        }
+        let expects_other = self.pin.as_ref().is_some_and(|pin| !pin.signs.is_own_cluster);
+        let mark = LoopMark { is_last_hop: self.marks_loops, cluster: self.route.sender, expects_other };
+        headers.extend(mark.header_value().map(|value| (LoopMark::HEADER, value)));
         Ok(request)
     }
 

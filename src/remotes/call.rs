@@ -10,10 +10,12 @@ use cairn_s3::checksum::Md5Digest;
 use futures::stream::BoxStream;
 use http::Method;
 
+use crate::operation::{Reading, Writing};
+use crate::statement::{Statement, Target};
 use crate::vendor::Vendor;
 
 pub struct Call<'a> {
-    pub(crate) method: Method,
+    pub(crate) statement: Statement,
     /// Empty for a request about the bucket.
     pub(crate) key: &'a str,
     pub(crate) query: Vec<String>,
@@ -32,17 +34,25 @@ pub enum Payload<'a> {
 }
 
 impl<'a> Call<'a> {
-    /// Begins a GET of an object, or of the bucket if `key` is empty.
+    /// Begins a GET of an object.
     pub fn get(key: &'a str) -> Self {
-        Self::new(Method::GET, key)
+        Self::read(Reading::GetObject, key)
     }
 
-    /// Private to the crate, so that no other crate can begin a change without a permit.
-    pub(crate) fn new(method: Method, key: &'a str) -> Self {
+    /// Begins a call about an object, or about the bucket if `key` is empty.
+    pub fn read(operation: Reading, key: &'a str) -> Self {
+        Self::new(operation.statement(), key)
+    }
+
+    fn new(statement: Statement, key: &'a str) -> Self {
+        let query = match statement.target {
+            Target::SubResource(name) => vec![format!("{name}=")],
+            Target::Plain | Target::Path(_) => Vec::new(),
+        };
         Self {
-            method,
+            statement,
             key,
-            query: Vec::new(),
+            query,
             version_id: None,
             accepts_gzip: false,
             headers: Vec::new(),
@@ -51,11 +61,11 @@ impl<'a> Call<'a> {
     }
 
     /// Begins a PUT, a POST or a DELETE.
-    pub fn change(_permit: &OutsidePermit, method: Method, key: &'a str) -> Self {
-        Self::new(method, key)
+    pub fn change(_permit: &OutsidePermit, operation: Writing, key: &'a str) -> Self {
+        Self::new(operation.statement(), key)
     }
 
-    /// Adds a parameter. A sub-resource such as `tagging` has an empty value.
+    /// Adds a parameter. The operation's sub-resource, such as `tagging`, is there already.
     pub fn query(mut self, name: &str, value: impl AsRef<[u8]>) -> Self {
         self.query.push(format!("{name}={}", uri_encode(value.as_ref())));
         self
@@ -93,7 +103,7 @@ impl<'a> Call<'a> {
     pub(crate) fn query_for(&self, vendor: &Vendor) -> Option<String> {
         let version = self.version_id.and_then(|id| match (id, vendor.is_google()) {
             // At Google, only the live object can be a null version.
-            ("" | "null", true) if self.method.is_safe() => None,
+            ("" | "null", true) if self.statement.method.is_safe() => None,
             ("" | "null", _) => Some("versionId=null".to_owned()),
             (_, true) => Some(format!("generation={}", uri_encode(id.as_bytes()))),
             (_, false) => Some(format!("versionId={}", uri_encode(id.as_bytes()))),
@@ -103,6 +113,6 @@ impl<'a> Call<'a> {
     }
 
     pub(crate) fn writes(&self) -> bool {
-        matches!(self.method, Method::PUT | Method::POST)
+        matches!(self.statement.method, Method::PUT | Method::POST)
     }
 }

@@ -7,6 +7,7 @@ use http::Response;
 
 use crate::head::header_text;
 use crate::limits::QUOTED_CHARACTERS_MAX;
+use crate::store_signs::{Astray, StoreSigns};
 use crate::xml::Element;
 
 #[derive(Debug, thiserror::Error)]
@@ -18,9 +19,14 @@ pub enum CallError {
     /// The text completes the sentence, as in "is not sorted".
     #[error("the server's listing {0}")]
     BadListing(String),
+    #[error("the remote's address leads to {0}")]
+    Astray(Astray),
     /// The call cannot be sent, for example because a header has a line break.
     #[error("the request cannot be signed: {0}")]
     Invalid(String),
+    /// The server works, but its answer about a setting has no known meaning.
+    #[error("{0}")]
+    Unreadable(String),
     #[error("{0}")]
     Other(String),
 }
@@ -33,7 +39,7 @@ pub enum Fault {
     Unavailable,
     /// The server asks for fewer requests.
     Throttled,
-    /// The server says that the key or version does not exist, or is a delete marker.
+    /// The server says that the key, version or upload does not exist, or that the version is a delete marker.
     Missing,
     /// A condition such as `If-Match` has failed, or the range lies outside of the object.
     Changed,
@@ -55,6 +61,24 @@ pub struct Refusal {
     pub is_delete_marker: bool,
     /// Whether the answer names the endpoint that serves the bucket.
     pub names_endpoint: bool,
+    pub signs: Box<StoreSigns>,
+    /// Whether the answer has `x-amz-request-id`, which a proxy's own answer lacks.
+    pub has_request_id: bool,
+    pub meaning: Meaning,
+}
+
+/// The meaning that an operation gives to an error answer.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub enum Meaning {
+    /// The key, the version or the upload does not exist.
+    Missing,
+    /// The setting or the attribute is not set.
+    Unset,
+    /// The server lacks the operation, or a header of the request.
+    Lacking,
+    /// The operation does not name this answer.
+    #[default]
+    Unknown,
 }
 
 /// Errors with the status 400 that concern the access key, the bucket or the connection, and so every object.
@@ -77,10 +101,10 @@ const GENERAL_CODES: [&str; 13] = [
 impl CallError {
     pub fn fault(&self) -> Fault {
         match self {
-            Self::Http(_) | Self::Other(_) => Fault::Unavailable,
+            Self::Http(_) | Self::Astray(_) | Self::Other(_) => Fault::Unavailable,
             Self::Refused(refusal) => refusal.fault(),
             Self::BadListing(_) => Fault::BadListing,
-            Self::Invalid(_) => Fault::Refused,
+            Self::Invalid(_) | Self::Unreadable(_) => Fault::Refused,
         }
     }
 
@@ -94,8 +118,12 @@ impl CallError {
 
     /// Returns whether the server says that it lacks the operation.
     pub fn is_not_implemented(&self) -> bool {
-        let codes = ["NotImplemented", "NotSupported", "UnsupportedOperation", "MethodNotAllowed"];
-        self.fault() != Fault::Missing && codes.iter().any(|code| self.has_code(code))
+        matches!(self, Self::Refused(Refusal { meaning: Meaning::Lacking, .. }))
+    }
+
+    /// Returns whether the server says that the setting or the attribute is not set.
+    pub fn is_unset(&self) -> bool {
+        matches!(self, Self::Refused(Refusal { meaning: Meaning::Unset, .. }))
     }
 
     /// Returns whether the bucket needs the endpoint of another region. AWS answers 301, and OSS answers 403.
@@ -119,7 +147,7 @@ impl CallError {
             Self::Refused(refusal) => {
                 matches!(refusal.status, 200 | 408 | 429 | 500 | 502..=504) || refusal.code == "RequestTimeout"
             }
-            Self::BadListing(_) | Self::Invalid(_) | Self::Other(_) => false,
+            Self::BadListing(_) | Self::Astray(_) | Self::Invalid(_) | Self::Unreadable(_) | Self::Other(_) => false,
         }
     }
 
@@ -128,7 +156,8 @@ impl CallError {
     }
 
     pub(crate) fn no_such_key() -> Self {
-        Self::Refused(Refusal { status: 404, code: "NoSuchKey".to_owned(), ..Refusal::default() })
+        let code = "NoSuchKey".to_owned();
+        Self::Refused(Refusal { status: 404, code, meaning: Meaning::Missing, ..Refusal::default() })
     }
 }
 
@@ -144,14 +173,17 @@ impl Refusal {
             region: header("x-amz-bucket-region").or_else(|| document.value("Region")).map(printable),
             is_delete_marker: header("x-amz-delete-marker") == Some("true"),
             names_endpoint: document.value("Endpoint").is_some(),
+            signs: Box::new(StoreSigns::of(answer.headers())),
+            has_request_id: header("x-amz-request-id").is_some(),
+            meaning: Meaning::Unknown,
         }
     }
 
     fn fault(&self) -> Fault {
         match (self.status, self.code.as_str()) {
             (429 | 503, _) | (_, "SlowDown") => Fault::Throttled,
-            (404 | 405, _) if self.is_delete_marker => Fault::Missing,
-            (404, "NoSuchKey" | "NoSuchVersion") => Fault::Missing,
+            _ if self.meaning == Meaning::Missing => Fault::Missing,
+            _ if self.meaning != Meaning::Unknown => Fault::Refused,
             (412 | 416, _) | (409, "ConditionalRequestConflict") => Fault::Changed,
             (_, code) if code.is_empty() || GENERAL_CODES.contains(&code) => Fault::Unavailable,
             (403, "AccessDenied" | "InvalidObjectState") | (400 | 405 | 409 | 413 | 501, _) => Fault::Refused,
@@ -188,7 +220,7 @@ pub fn printable_key(key: &[u8]) -> String {
 mod tests {
     use http::Response;
 
-    use super::{CallError, Fault, Refusal, printable_key};
+    use super::{CallError, Refusal, printable_key};
 
     #[test]
     fn a_message_does_not_turn_a_key_into_another() {
@@ -205,28 +237,6 @@ mod tests {
         ] {
             let answer = Response::builder().status(status).body(format!("<Error>{fields}</Error>")).unwrap();
             assert_eq!(CallError::Refused(Refusal::of(&answer)).is_in_other_region(), expected, "{fields}");
-        }
-    }
-
-    #[test]
-    fn only_the_servers_own_word_makes_an_object_missing() {
-        let fault =
-            |status: u16, body: String| Refusal::of(&Response::builder().status(status).body(body).unwrap()).fault();
-        for (status, code, expected) in [
-            (404, "NoSuchKey", Fault::Missing),
-            (404, "NoSuchBucket", Fault::Unavailable),
-            (403, "InvalidAccessKeyId", Fault::Unavailable),
-            (400, "ExpiredToken", Fault::Unavailable),
-            (307, "TemporaryRedirect", Fault::Unavailable),
-            (403, "InvalidObjectState", Fault::Refused),
-            (400, "InvalidRequest", Fault::Refused),
-            (412, "PreconditionFailed", Fault::Changed),
-            (429, "", Fault::Throttled),
-        ] {
-            assert_eq!(fault(status, format!("<Error><Code>{code}</Code></Error>")), expected, "{code}");
-        }
-        for status in [400, 403, 404] {
-            assert_eq!(fault(status, "<html><hr>NoSuchKey</html>".to_owned()), Fault::Unavailable);
         }
     }
 }

@@ -4,24 +4,34 @@
 //! which sends any [`Call`] and has methods for the usual ones.
 //!
 //! # Invariants
-//! An object counts as missing only if the server says so with S3's error code ([`Fault`]). A listing is sorted, or it
-//! fails. No redirect is followed. No error shows a secret.
+//! Each operation names the answers that mean success and "absent" ([`Reading`], [`Writing`]), and every other answer
+//! is an error. A listing is sorted, or it fails.
+//! No redirect is followed. No error shows a secret.
 
 mod breaker;
 mod bucket;
 mod call;
 mod clock_offset;
+mod credentials;
 mod error;
 mod head;
 pub mod limits;
 mod listing;
+mod loss;
+mod loop_mark;
+mod minio_identities;
+mod operation;
 mod probe;
 mod provenance;
 mod read;
 mod remote;
 mod server;
+mod settings;
+mod statement;
 mod store;
+mod store_signs;
 pub mod throttle;
+mod usage;
 mod vendor;
 mod write;
 pub mod xml;
@@ -30,13 +40,18 @@ pub use breaker::{Breaker, Hangs};
 pub use bucket::{RemoteBucket, Retry};
 pub use call::{Call, Payload};
 pub use clock_offset::ClockOffset;
-pub use error::{CallError, Fault, Refusal, printable, printable_key};
+pub use error::{CallError, Fault, Meaning, Refusal, printable, printable_key};
 pub use head::{ObjectHead, RemoteEncryption, md5_from_base64, md5_from_hex, version_id_of};
 pub use listing::{ListCursor, ListQuery, Listed, ListedPage, Versions};
+pub use operation::{Reading, RemoteSetting, Writing};
+pub use loop_mark::LoopMark;
+pub use loss::Volume;
 pub use probe::{Probe, Probed};
-pub use provenance::{BucketIdentity, Provenance, imported_id};
+pub use provenance::{BucketIdentity, LEFT_OUT_METADATA, Provenance, imported_id};
 pub use read::{Download, Extent, ObjectName, is_plain_key};
 pub use remote::{Remote, RemoteKind, RemoteRow};
 pub use server::{ListingStyle, Server, ServerSettings};
 pub use store::{RemoteError, Remotes, StoredRemote};
+pub use usage::{Accuracy, BucketCount, OwnCount, RemoteQuota};
+pub use store_signs::{Answerer, Astray, StorePin, StoreSigns};
 pub use write::{Multipart, WriteRight};

@@ -1,4 +1,4 @@
-//! Reads objects, their attributes, and the settings of a bucket.
+//! Reads objects and their attributes.
 
 use std::ops::Range;
 
@@ -8,16 +8,17 @@ use cairn_s3::acl::{AccessControlPolicy, RequestedGrant, RequestedGrantee};
 use cairn_s3::checksum::{ChecksumValue, ObjectChecksum};
 use cairn_s3::header::parse_iso_date;
 use cairn_types::s3::{Group, Permission, Retention, RetentionMode};
-use http::{HeaderMap, Method, Response};
+use http::{HeaderMap, Response};
 
 use crate::bucket::{RemoteBucket, unexpected};
 use crate::call::Call;
 use crate::error::{CallError, Fault, Refusal};
 use crate::head::{ObjectHead, checksums, header_text};
-use crate::listing::Versions;
+use crate::listing::{Listed, Versions};
+use crate::operation::{Reading, Writing};
 use crate::provenance::BucketIdentity;
 use crate::server::ListingStyle;
-use crate::xml::{Element, has_root};
+use crate::xml::Element;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ObjectName<'a> {
@@ -59,16 +60,16 @@ impl<'a> ObjectName<'a> {
 
     /// Begins a HEAD of this version.
     pub fn head(self) -> Call<'a> {
-        self.call(Method::HEAD)
+        self.call(Reading::HeadObject)
     }
 
-    pub(crate) fn call(self, method: Method) -> Call<'a> {
-        Call::new(method, self.key).version(self.version_id)
+    pub(crate) fn call(self, operation: Reading) -> Call<'a> {
+        Call::read(operation, self.key).version(self.version_id)
     }
 
     /// Begins a PUT or a DELETE about this version.
-    pub fn change(self, permit: &cairn_metadata::OutsidePermit, method: Method) -> Call<'a> {
-        Call::change(permit, method, self.key).version(self.version_id)
+    pub fn change(self, permit: &cairn_metadata::OutsidePermit, operation: Writing) -> Call<'a> {
+        Call::change(permit, operation, self.key).version(self.version_id)
     }
 
     /// Returns the id, unless this is the latest or the null version.
@@ -100,42 +101,46 @@ impl RemoteBucket {
         if !is_plain_key(name.key) || name.key.ends_with('/') {
             self.require_listed(name).await?;
         }
-        let call = || name.call(Method::HEAD).header("x-amz-checksum-mode", "ENABLED");
-        let answer = match self.open_stored(name, call()).await {
+        let mut call = name.call(Reading::HeadObject).header("x-amz-checksum-mode", "ENABLED");
+        let answer = match self.open_stored(name, &mut call).await {
             // The answer to HEAD has no body. Only GET tells a missing key from a missing bucket or a proxy's page.
             Err(error)
                 if error.fault() == Fault::Unavailable
                     && [400, 403, 404].iter().any(|status| error.has_status(*status)) =>
             {
-                match self.open(&name.call(Method::GET).header("range", "bytes=0-0")).await {
+                match self.open(&name.call(Reading::GetObject).header("range", "bytes=0-0")).await {
                     Err(error) if !error.has_status(416) => Err(error),
-                    _ => self.open_stored(name, call()).await,
+                    _ => self.open_stored(name, &mut call).await,
                 }
             }
             answer => answer,
         };
         let headers = answer.map_err(|error| name.failed(error))?.into_parts().0.headers;
         let head = self.describe(name, &headers).await?;
-        if head.etag.is_empty() {
-            self.require_listed(name).await?;
+        // A page of a proxy has no ETag, and a proxy may pack an object for a request that accepts gzip.
+        if head.etag.is_empty() || call.accepts_gzip && !self.vendor().is_google() {
+            let listed = self.require_listed(name).await?;
+            let is_same = |entry: &Listed| entry.etag.eq_ignore_ascii_case(&head.etag) && Some(entry.size) == head.size;
+            if !name.key.ends_with('/') && !listed.iter().any(is_same) {
+                return Err(CallError::Other("the server's answer lacks the listed size and ETag".to_owned()));
+            }
         }
         head.size.ok_or_else(no_length)?;
         name.check(&head).map(|()| head)
     }
 
-    /// Sends a HEAD or GET for the stored bytes of a version. Only Google can need a second request.
-    #[boxed]
-    async fn open_stored(&self, name: ObjectName<'_>, mut call: Call<'_>) -> Result<Response<AnswerBody>, CallError> {
+    /// Sends a HEAD or GET for the stored bytes of a version. Google and R2 can need a second request.
+    async fn open_stored(&self, name: ObjectName<'_>, call: &mut Call<'_>) -> Result<Response<AnswerBody>, CallError> {
         loop {
             let was_google = self.vendor().is_google();
             if was_google && name.own_id().is_some_and(|id| !id.parse::<i64>().is_ok_and(i64::is_positive)) {
                 return Err(CallError::no_such_key());
             }
-            match self.open(&call).await {
+            match self.open(call).await {
                 // The call has named the version in S3's way.
                 _ if name.version_id.is_some() && !was_google && self.vendor().is_google() => {}
                 // If every request accepted gzip, a proxy would compress the other objects.
-                Ok(answer) if !call.accepts_gzip && is_unpacked(answer.headers()) => call.accepts_gzip = true,
+                Ok(answer) if !call.accepts_gzip && may_be_unpacked(answer.headers()) => call.accepts_gzip = true,
                 answer => return answer,
             }
         }
@@ -148,27 +153,28 @@ impl RemoteBucket {
         Ok(ObjectHead { version_id, ..ObjectHead::of_s3(headers) })
     }
 
-    async fn require_listed(&self, name: ObjectName<'_>) -> Result<(), CallError> {
+    async fn require_listed(&self, name: ObjectName<'_>) -> Result<Vec<Listed>, CallError> {
         let versions = if name.version_id.is_some() { Versions::All } else { Versions::Current };
-        if self.versions_of(name.key, versions).await?.is_empty() { Err(CallError::no_such_key()) } else { Ok(()) }
+        let listed = self.versions_of(name.key, versions).await?;
+        if listed.is_empty() { Err(CallError::no_such_key()) } else { Ok(listed) }
     }
 
     /// Begins to read a version that a listing or [`Self::head`] has shown. `etag` is for `If-Match`, and may be empty.
     #[boxed]
     pub async fn get(&self, name: ObjectName<'_>, extent: Extent, etag: &str) -> Result<Download, CallError> {
-        let mut call = name.call(Method::GET).header("x-amz-checksum-mode", "ENABLED");
+        let mut call = name.call(Reading::GetObject).header("x-amz-checksum-mode", "ENABLED");
         // SeaweedFS checks the condition against the latest version. A version with an id never changes anyway.
         if !(etag.is_empty() || name.own_id().is_some() && self.listing_style() == ListingStyle::Folders) {
             call = call.header("if-match", format!("\"{etag}\""));
         }
-        let call = match &extent {
+        let mut call = match &extent {
             Extent::Whole => call,
             Extent::Range(range) => {
                 call.header("range", format!("bytes={}-{}", range.start, range.end.saturating_sub(1)))
             }
             Extent::Part(number) => call.query("partNumber", number.to_string()),
         };
-        let (answer, body) = self.open_stored(name, call).await.map_err(|error| name.failed(error))?.into_parts();
+        let (answer, body) = self.open_stored(name, &mut call).await.map_err(|error| name.failed(error))?.into_parts();
         let head = self.describe(name, &answer.headers).await?;
         if head.etag.is_empty() && !etag.is_empty() {
             return Err(CallError::Other("the server's answer has no ETag".to_owned()));
@@ -207,9 +213,9 @@ impl RemoteBucket {
         if self.vendor().is_google() {
             return Ok(None);
         }
-        let document = match self.element(&name.call(Method::GET).query("tagging", ""), "Tagging").await {
+        let document = match self.element(&name.call(Reading::GetTags)).await {
             Err(error) if error.is_not_implemented() => return Ok(None),
-            Err(error) if is_unset(&error) || error.has_code("InvalidRequest") => Element::default(),
+            Err(error) if error.is_unset() => Element::default(),
             document => document?,
         };
         let pair = |tag: &Element| (tag.exact("Key").to_owned(), tag.exact("Value").to_owned());
@@ -221,7 +227,7 @@ impl RemoteBucket {
     /// Returns the ACL of a version, or of the bucket if the key is empty. Leaves out grants that S3 does not know.
     #[boxed]
     pub async fn acl(&self, name: ObjectName<'_>) -> Result<AccessControlPolicy, CallError> {
-        let document = self.attribute(name.call(Method::GET).query("acl", ""), "AccessControlPolicy").await?;
+        let document = self.attribute(name.call(Reading::GetAcl)).await?;
         let owner = document.child("Owner").and_then(|owner| owner.value("ID")).unwrap_or_default().to_owned();
         let grants = document.items("AccessControlList").iter().filter_map(grant).collect();
         Ok(AccessControlPolicy { owner, grants }.without_inherited_grants())
@@ -230,7 +236,7 @@ impl RemoteBucket {
     /// Returns the retention of a version. Unlike [`Self::head`], fails if the key may not read it.
     #[boxed]
     pub async fn retention(&self, name: ObjectName<'_>) -> Result<Option<Retention>, CallError> {
-        let document = self.attribute(name.call(Method::GET).query("retention", ""), "Retention").await?;
+        let document = self.attribute(name.call(Reading::GetRetention)).await?;
         let Some(mode) = document.value("Mode") else { return Ok(None) };
         let both = RetentionMode::from_name(mode).zip(parse_iso_date(document.exact("RetainUntilDate")));
         both.map(|(mode, until)| Some(Retention { mode, until })).ok_or_else(|| unexpected("retention", mode))
@@ -238,40 +244,22 @@ impl RemoteBucket {
 
     #[boxed]
     pub async fn legal_hold(&self, name: ObjectName<'_>) -> Result<bool, CallError> {
-        let document = self.attribute(name.call(Method::GET).query("legal-hold", ""), "LegalHold").await?;
+        let document = self.attribute(name.call(Reading::GetLegalHold)).await?;
         Ok(document.value("Status") == Some("ON"))
     }
 
-    /// Returns an empty element if the attribute is not set.
-    async fn attribute(&self, call: Call<'_>, root: &str) -> Result<Element, CallError> {
-        let text = match self.send(&call).await {
-            // A bucket without object lock answers `InvalidRequest`.
-            Err(error) if is_unset(&error) || error.has_code("InvalidRequest") => return Ok(Element::default()),
-            answer => answer?.into_body(),
-        };
-        // `Retention` is also spelled `ObjectLockRetention`.
-        Element::parse(&text).filter(|element| element.name.ends_with(root)).ok_or_else(|| unexpected(root, &text))
-    }
-
-    /// Returns a setting of the bucket, such as `cors` or `policy`. Returns `None` if the bucket has none, or if the
-    /// server lacks the feature.
-    #[boxed]
-    pub async fn document(&self, sub_resource: &str) -> Result<Option<String>, CallError> {
-        let text = match self.send(&Call::new(Method::GET, "").query(sub_resource, "")).await {
-            Err(error) if is_unset(&error) => return Ok(None),
-            answer => answer?.into_body(),
-        };
-        if has_root(&text, "html") {
-            return Err(unexpected(sub_resource, &text));
+    /// Returns an empty element if the attribute is not set, or if the server lacks the feature.
+    async fn attribute(&self, call: Call<'_>) -> Result<Element, CallError> {
+        match self.element(&call).await {
+            Err(error) if error.is_unset() || error.is_not_implemented() => Ok(Element::default()),
+            document => document,
         }
-        // Some servers ignore an unknown sub-resource, and list the bucket.
-        Ok((!text.is_empty() && !has_root(&text, "ListBucketResult")).then_some(text))
     }
 
     /// Returns which bucket this is, if the server is a Cairn. Works through any proxy and under any host name.
     #[boxed]
     pub async fn identity(&self) -> Result<Option<BucketIdentity>, CallError> {
-        match self.open(&Call::new(Method::HEAD, "").header(BucketIdentity::QUESTION, "true")).await {
+        match self.open(&Call::read(Reading::HeadBucket, "").header(BucketIdentity::QUESTION, "true")).await {
             Ok(answer) => Ok(header_text(answer.headers(), BucketIdentity::ANSWER).and_then(BucketIdentity::parse)),
             Err(CallError::Refused(Refusal { status: 400..=405, .. })) => Ok(None),
             Err(error) => Err(error),
@@ -279,17 +267,18 @@ impl RemoteBucket {
     }
 }
 
-/// Returns whether the server answers with a code such as `NoSuchTagSet`, or lacks the feature.
-fn is_unset(error: &CallError) -> bool {
-    let is_about_more = ["", "NoSuchBucket", "NoSuchKey", "NoSuchVersion"].iter().any(|code| error.has_code(code));
-    error.is_not_implemented()
-        || error.has_code("NoSuchObjectLockConfiguration")
-        || error.has_status(404) && !is_about_more
-}
-
-/// Returns whether Google has unpacked an object with `Content-Encoding: gzip`.
-fn is_unpacked(headers: &HeaderMap) -> bool {
-    header_text(headers, "x-goog-stored-content-encoding") == Some("gzip") && !headers.contains_key("content-encoding")
+/// Returns whether the server may have unpacked an object with `Content-Encoding: gzip`. Google says so. R2 only leaves
+/// out the length, or marks the ETag as weak.
+fn may_be_unpacked(headers: &HeaderMap) -> bool {
+    let has = |name| headers.contains_key(name);
+    let is_changed = match header_text(headers, "x-goog-stored-content-encoding") {
+        Some(stored) => stored == "gzip",
+        None => {
+            !has("content-length") && !has("content-range")
+                || header_text(headers, "etag").is_some_and(|etag| etag.starts_with("W/"))
+        }
+    };
+    is_changed && !has("content-encoding")
 }
 
 fn no_length() -> CallError {

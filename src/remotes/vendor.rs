@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cairn_runtime::boxed;
 use cairn_types::UnixMillis;
-use http::{HeaderMap, Method};
+use http::HeaderMap;
 use parking_lot::Mutex;
 
 use crate::bucket::RemoteBucket;
@@ -13,6 +13,7 @@ use crate::call::Call;
 use crate::error::{CallError, Fault};
 use crate::head::header_text;
 use crate::limits::VERSIONING_AGE_MILLIS_MAX;
+use crate::operation::{Reading, RemoteSetting};
 
 /// The facts that the answers about one bucket have shown so far.
 #[derive(Default)]
@@ -50,7 +51,7 @@ impl RemoteBucket {
             return Ok(*known);
         }
         // MinIO refuses this prefix with a code of its own, before it looks at the caller's rights.
-        let call = Call::new(Method::GET, "").query("max-keys", "1").query("prefix", "cairn-probe/./");
+        let call = Call::read(Reading::ListObjects, "").query("max-keys", "1").query("prefix", "cairn-probe/./");
         let found = match self.send(&call).await {
             Err(CallError::Refused(refusal)) if refusal.code.starts_with("XMinioInvalid") => true,
             Err(error) if error.fault() != Fault::Refused => return Err(error),
@@ -67,8 +68,8 @@ impl RemoteBucket {
         if let Some((_, known)) = last.filter(|(read, _)| now.0.abs_diff(read.0) < VERSIONING_AGE_MILLIS_MAX) {
             return Ok(known);
         }
-        let call = Call::new(Method::GET, "").query("versioning", "");
-        let found = match self.element(&call, "VersioningConfiguration").await {
+        let call = Call::read(Reading::Setting(RemoteSetting::Versioning), "");
+        let found = match self.element(&call).await {
             Err(error) if error.fault() == Fault::Refused => last.is_some_and(|(_, known)| known),
             document => document?.value("Status").is_some(),
         };

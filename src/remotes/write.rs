@@ -3,13 +3,13 @@
 use bytes::Bytes;
 use cairn_metadata::OutsidePermit;
 use cairn_runtime::boxed;
-use http::Method;
 use quick_xml::escape::partial_escape;
 
 use crate::bucket::RemoteBucket;
 use crate::call::{Call, Payload};
-use crate::error::CallError;
+use crate::error::{CallError, Fault};
 use crate::head::header_text;
+use crate::operation::{Reading, Writing};
 
 /// The `Content-MD5` of an empty body.
 const EMPTY_MD5: &str = "1B2M2Y8AsgTpgAmY7PhCfg==";
@@ -38,25 +38,25 @@ impl RemoteBucket {
     #[boxed]
     pub async fn try_write(&self, permit: &OutsidePermit, key: &str) -> WriteRight {
         let body = Payload::Whole(Bytes::from_static(b"cairn"));
-        match self.send(&Call::change(permit, Method::PUT, key).header("content-md5", EMPTY_MD5).body(body)).await {
+        match self
+            .send(&Call::change(permit, Writing::PutObject, key).header("content-md5", EMPTY_MD5).body(body))
+            .await
+        {
             Err(error) if error.has_code("BadDigest") || error.has_code("InvalidDigest") => WriteRight::Granted,
             Err(error) if [401, 403, 405].iter().any(|status| error.has_status(*status)) => WriteRight::Denied(error),
             Err(error) => WriteRight::Unknown(error),
             Ok(stored) => {
-                let delete = Call::change(permit, Method::DELETE, key)
+                let delete = Call::change(permit, Writing::DeleteObject, key)
                     .version(header_text(stored.headers(), "x-amz-version-id"));
                 self.send(&delete).await.map_or_else(WriteRight::LeftObject, |_| WriteRight::Granted)
             }
         }
     }
 
-    /// Begins an upload. `creation` is a call with the key and the headers of the new object.
+    /// Begins an upload. `creation` is a call of [`Writing::CreateUpload`] with the headers of the new object.
     pub async fn begin<'a>(&'a self, creation: Call<'a>) -> Result<Multipart<'a>, CallError> {
-        let call = Call { method: Method::POST, ..creation }.query("uploads", "");
-        let begun = self.element(&call, "InitiateMultipartUploadResult").await?;
-        let id =
-            begun.value("UploadId").ok_or_else(|| CallError::Other("the server gave an upload no id".to_owned()))?;
-        Ok(self.upload(call.key, id))
+        let begun = self.element(&creation).await?;
+        Ok(self.upload(creation.key, begun.exact("UploadId").trim()))
     }
 
     /// Returns an upload that was begun earlier.
@@ -67,8 +67,8 @@ impl RemoteBucket {
     /// Aborts all open multipart uploads of a key.
     #[boxed]
     pub async fn abort_uploads(&self, permit: &OutsidePermit, key: &str) -> Result<(), CallError> {
-        let call = Call::new(Method::GET, "").query("uploads", "").query("prefix", key);
-        for upload in self.element(&call, "ListMultipartUploadsResult").await?.children {
+        let call = Call::read(Reading::ListUploads, "").query("prefix", key);
+        for upload in self.element(&call).await?.children {
             if let Some(id) = upload.value("UploadId").filter(|_| upload.exact("Key") == key) {
                 self.upload(key, id).abort(permit).await?;
             }
@@ -84,7 +84,7 @@ impl<'a> Multipart<'a> {
 
     /// Returns the call that sends a part, still without its body. Parts are counted from 1.
     pub fn part(&self, permit: &OutsidePermit, number: u64) -> Call<'a> {
-        self.change(permit, Method::PUT).query("partNumber", number.to_string())
+        self.change(permit, Writing::UploadPart).query("partNumber", number.to_string())
     }
 
     /// Sends a call from [`Self::part`], and returns the part's ETag as given.
@@ -94,8 +94,8 @@ impl<'a> Multipart<'a> {
         etag.ok_or_else(|| CallError::Other("the server gave a part no ETag".to_owned()))
     }
 
-    /// Turns a POST for the key into the call that completes the upload. If that call fails with `NoSuchUpload`, an
-    /// attempt whose answer was lost may have succeeded.
+    /// Adds the upload and its parts to a call of [`Writing::CompleteUpload`]. If that call fails with
+    /// `NoSuchUpload`, an attempt whose answer was lost may have succeeded.
     pub fn completion<'c>(&self, post: Call<'c>, etags: &[String]) -> Call<'c> {
         let part = |(number, etag): (u32, &String)| {
             format!("<Part><PartNumber>{number}</PartNumber><ETag>{}</ETag></Part>", partial_escape(etag))
@@ -107,18 +107,18 @@ impl<'a> Multipart<'a> {
 
     #[boxed]
     pub async fn abort(&self, permit: &OutsidePermit) -> Result<(), CallError> {
-        match self.bucket.send(&self.change(permit, Method::DELETE)).await {
-            Err(error) if !error.has_code("NoSuchUpload") => Err(error),
+        match self.bucket.send(&self.change(permit, Writing::AbortUpload)).await {
+            Err(error) if error.fault() != Fault::Missing => Err(error),
             _ => Ok(()),
         }
     }
 
     /// Begins the call that lists the parts.
     pub fn list_parts(&self) -> Call<'a> {
-        Call::get(self.key).query("uploadId", &self.id)
+        Call::read(Reading::ListParts, self.key).query("uploadId", &self.id)
     }
 
-    fn change(&self, permit: &OutsidePermit, method: Method) -> Call<'a> {
-        Call::change(permit, method, self.key).query("uploadId", &self.id)
+    fn change(&self, permit: &OutsidePermit, operation: Writing) -> Call<'a> {
+        Call::change(permit, operation, self.key).query("uploadId", &self.id)
     }
 }

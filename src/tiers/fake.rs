@@ -179,12 +179,16 @@ impl State {
                 self.uploads.insert(upload, parts);
             } else if method == "POST" {
                 self.store(upload.0, Vec::from_iter(parts.into_values()).concat());
+                return document("CompleteMultipartUploadResult", &element("ETag", "e"));
             }
-            return answer(200, b"");
+            return answer(if method == "DELETE" { 204 } else { 200 }, b"");
         }
         match method.as_str() {
             "PUT" => self.store(name, body),
-            "DELETE" => drop(self.objects.remove(&name)),
+            "DELETE" => {
+                self.objects.remove(&name);
+                return answer(204, b"");
+            }
             "POST" => {
                 self.uploads.insert((name, self.requests.to_string()), BTreeMap::new());
                 return document("InitiateMultipartUploadResult", &element("UploadId", &self.requests.to_string()));

@@ -50,6 +50,7 @@ CLIENTS |= {"goaccess": "goaccess"}
 SMALL_BROKERS = {"/usr/sbin/nats-server": "nats-server", "redis-server": "redis-server"}
 LDAP = {"/usr/sbin/slapd": "slapd", "ldapadd": "ldap-utils"}
 BALANCERS = {"/usr/sbin/haproxy": "haproxy", "/usr/sbin/nginx": "nginx"}
+CEPH = {"ceph": "ceph-common", "ceph-mon": "ceph-mon", "ceph-osd": "ceph-osd", "radosgw": "radosgw"}
 BROWSER = {"chromium": "chromium"}
 NODE = {"node": "nodejs", "npm": "npm"}
 JAVA = {"javac": "default-jdk-headless", "mvn": "maven"}
@@ -72,7 +73,9 @@ COMMANDS_OF_PARTS = {
     "migration": {
         **CLIENTS,
         **NODE,
+        **CEPH,
         "/usr/sbin/nginx": "nginx",
+        "tinyproxy": "tinyproxy-bin",
         "ip": "iproute2",
         f"/usr/lib/{platform.machine()}-linux-gnu/libnss_wrapper.so": "libnss-wrapper",
     },

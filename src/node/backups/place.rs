@@ -5,11 +5,10 @@ use bytes::Bytes;
 use cairn_config::BackupPlace;
 use cairn_directories::backups::partial_name;
 use cairn_metadata::OutsidePermit;
-use cairn_remotes::{Call, Fault, ObjectName, RemoteBucket, Remotes};
+use cairn_remotes::{Call, Fault, ObjectName, RemoteBucket, Remotes, Writing};
 use cairn_runtime::boxed;
 use cairn_runtime::files::WriteMode;
 use cairn_types::ClusterId;
-use http::Method;
 
 use super::folder::{Folder, OwnDisks};
 use super::limits::{OWNER_BYTES_MAX, PART_BYTES_MIN, PARTS_EXPECTED_MAX};
@@ -116,10 +115,12 @@ impl Writer<'_> {
     pub(super) async fn remove(&self, name: &str) -> Result<bool> {
         match self {
             Self::Folder(folder) => folder.remove(name).await,
-            Self::Bucket(to) => match to.bucket.send(&Call::change(to.permit, Method::DELETE, &to.key(name))).await {
-                Err(error) if error.fault() != Fault::Missing => Err(error.into()),
-                _ => Ok(true),
-            },
+            Self::Bucket(to) => {
+                match to.bucket.send(&Call::change(to.permit, Writing::DeleteObject, &to.key(name))).await {
+                    Err(error) if error.fault() != Fault::Missing => Err(error.into()),
+                    _ => Ok(true),
+                }
+            }
         }
     }
 
@@ -148,7 +149,7 @@ impl BucketWriter<'_> {
     }
 
     async fn put(&self, name: &str, bytes: Bytes) -> Result<()> {
-        self.bucket.send(&Call::change(self.permit, Method::PUT, &self.key(name)).body_with_md5(bytes)).await?;
+        self.bucket.send(&Call::change(self.permit, Writing::PutObject, &self.key(name)).body_with_md5(bytes)).await?;
         Ok(())
     }
 }
@@ -269,7 +270,7 @@ impl Upload {
     async fn send_part(&mut self, to: &BucketWriter<'_>, key: &str, part: Bytes) -> Result<String> {
         let upload = match &self.id {
             Some(id) => to.bucket.upload(key, id),
-            None => to.bucket.begin(Call::change(to.permit, Method::POST, key)).await?,
+            None => to.bucket.begin(Call::change(to.permit, Writing::CreateUpload, key)).await?,
         };
         self.id = Some(upload.id().to_owned());
         let etag = upload.put_part(&upload.part(to.permit, self.etags.len() as u64 + 1).body_with_md5(part)).await?;
@@ -284,9 +285,9 @@ impl Upload {
         }
         let key = &to.key(name);
         let id = self.send_part(to, key, rest).await?;
-        let post = Call::change(to.permit, Method::POST, key);
+        let post = Call::change(to.permit, Writing::CompleteUpload, key);
         let completion = to.bucket.upload(key, &id).completion(post, &self.etags);
-        to.bucket.element(&completion, "CompleteMultipartUploadResult").await?;
+        to.bucket.send(&completion).await?;
         Ok(())
     }
 }

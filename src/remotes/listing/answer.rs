@@ -24,7 +24,7 @@ pub(super) enum Marker {
     /// The caller's choice for the first page.
     After(Bytes),
     Token(String),
-    /// The server's choice. `key` is opaque: MinIO appends `[minio_cache:…]`.
+    /// The server's choice, if it agrees with the page (`marker.rs`).
     Given {
         key: Bytes,
         version_id: String,
@@ -46,6 +46,8 @@ pub(super) struct Answer {
     pub(super) entries: Vec<Listed>,
     pub(super) prefixes: Vec<Bytes>,
     pub(super) next: Option<Marker>,
+    /// The key of `next` as the server wrote it, if it could be meant without encoding.
+    pub(super) undecoded_marker: Option<Bytes>,
     pub(super) is_encoded: bool,
     /// Whether this is a list of versions in Google's format.
     pub(super) has_generations: bool,
@@ -71,20 +73,24 @@ impl Answer {
             }
         }
         let has_generations = document.child("Version").is_some_and(|version| version.child("Generation").is_some());
-        let mut answer = Self { entries, prefixes, next: None, is_encoded, has_generations };
+        let mut answer = Self { entries, prefixes, next: None, undecoded_marker: None, is_encoded, has_generations };
         match document.value("IsTruncated").map(str::to_ascii_lowercase).as_deref() {
             Some("false") => return Ok(answer),
             Some("true") => {}
             _ => return Err(malformed("it does not say whether more follows")),
         }
-        let key =
-            decode(document.exact(if operation == Operation::Versions { "NextKeyMarker" } else { "NextMarker" }))?;
+        let is_key_marker = operation == Operation::Versions && !document.exact("NextKeyMarker").is_empty();
+        let written = document.exact(if is_key_marker { "NextKeyMarker" } else { "NextMarker" });
+        let undecoded = Bytes::from(written.to_owned());
+        let key = decode(written).unwrap_or_else(|_| undecoded.clone());
+        answer.undecoded_marker = (undecoded != key && operation != Operation::ObjectsV2).then_some(undecoded);
         let version_id = document.value("NextVersionIdMarker").unwrap_or_default().to_owned();
         answer.next = Some(match (operation, document.exact("NextContinuationToken"), answer.last_name()) {
             (Operation::ObjectsV2, token, _) if !token.is_empty() => Marker::Token(token.to_owned()),
-            (Operation::ObjectsV1 | Operation::Versions, ..) if !key.is_empty() => Marker::Given { key, version_id },
-            (Operation::Versions, ..) if !document.exact("NextMarker").is_empty() => Marker::Generation {
-                key: decode(document.exact("NextMarker"))?,
+            (Operation::ObjectsV1, ..) if !key.is_empty() => Marker::Given { key, version_id },
+            (Operation::Versions, ..) if is_key_marker => Marker::Given { key, version_id },
+            (Operation::Versions, ..) if !key.is_empty() => Marker::Generation {
+                key,
                 generation: document.value("NextGenerationMarker").unwrap_or_default().to_owned(),
             },
             (Operation::ObjectsV1 | Operation::ObjectsV2, _, Some(last)) => {

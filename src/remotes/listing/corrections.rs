@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use cairn_runtime::boxed;
 use futures::future::try_join_all;
-use http::Method;
 
 use super::answer::{Answer, Marker, Operation};
 use super::{ListCursor, ListQuery, Listed, ListedPage, request};
@@ -65,7 +64,7 @@ impl RemoteBucket {
     #[boxed]
     async fn correct_etag(&self, entry: &mut Listed) -> Result<(), CallError> {
         let Ok(key) = str::from_utf8(&entry.key) else { return Ok(()) };
-        match self.open(&ObjectName { key, version_id: Some("") }.call(Method::HEAD)).await {
+        match self.open(&ObjectName { key, version_id: Some("") }.head()).await {
             Ok(answer) => entry.etag = ObjectHead::of_http(answer.headers()).etag,
             // The object is gone or unreadable, as its reader will find out.
             Err(CallError::Refused(Refusal { status: 400..=405, .. })) => {}

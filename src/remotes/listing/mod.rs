@@ -4,6 +4,7 @@ mod answer;
 mod corrections;
 mod folders;
 mod generations;
+mod marker;
 #[cfg(test)]
 mod tests;
 
@@ -13,13 +14,13 @@ use bytes::Bytes;
 use cairn_http_client::HttpError;
 use cairn_runtime::boxed;
 use cairn_types::UnixMillis;
-use http::Method;
 
 use self::answer::{Answer, Marker, Operation, unsorted};
 use crate::bucket::RemoteBucket;
 use crate::call::Call;
 use crate::error::{CallError, printable_key};
 use crate::limits::{EMPTY_PAGES_MAX, KEY_VERSIONS_GUESS, KEY_VERSIONS_MAX, PAGE_ENTRIES_MAX};
+use crate::operation::Reading;
 use crate::server::ListingStyle;
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -176,11 +177,10 @@ impl RemoteBucket {
 }
 
 fn request(query: ListQuery<'_>, operation: Operation, marker: &Marker) -> Call<'static> {
-    let call = Call::new(Method::GET, "");
     let (call, after) = match operation {
-        Operation::ObjectsV1 => (call, "marker"),
-        Operation::ObjectsV2 => (call.query("list-type", "2"), "start-after"),
-        Operation::Versions => (call.query("versions", ""), "key-marker"),
+        Operation::ObjectsV1 => (Call::read(Reading::ListObjects, ""), "marker"),
+        Operation::ObjectsV2 => (Call::read(Reading::ListObjects, "").query("list-type", "2"), "start-after"),
+        Operation::Versions => (Call::read(Reading::ListVersions, ""), "key-marker"),
     };
     let call = call.query("encoding-type", "url").query("max-keys", query.max.to_string());
     let call = call.query("prefix", query.prefix).optional_query("delimiter", query.delimiter);
@@ -204,7 +204,7 @@ impl ListCursor {
 
     /// Checks that `answer` continues the listing, and returns the keys that are complete.
     fn advance(self, answer: Answer, query: ListQuery<'_>) -> Result<ListedPage, CallError> {
-        let answer = answer.sorted()?;
+        let answer = answer.sorted()?.with_agreed_marker(&self.marker, query.prefix.as_bytes().max(&self.passed[..]));
         if answer.next.as_ref() == Some(&self.marker) {
             return Err(CallError::endless());
         }

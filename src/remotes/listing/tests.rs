@@ -77,6 +77,55 @@ fn a_page_that_is_unsorted_stuck_or_malformed_says_so() {
     }
 }
 
+fn marker_after(cursor: Option<ListCursor>, text: &str) -> (String, String) {
+    match advance(cursor, text).unwrap().next.unwrap().marker {
+        Marker::Given { key, version_id: id } | Marker::Generation { key, generation: id } => {
+            (String::from_utf8(key.to_vec()).unwrap(), id)
+        }
+        other => panic!("{other:?} names no key"),
+    }
+}
+
+#[test]
+fn a_marker_counts_only_in_a_reading_that_agrees_with_the_last_name() {
+    for (entries, written, key, id) in [
+        ("10%253A00:1*", "10%253A00", "10%3A00", ""),
+        ("10%253A00:1*", "10%3A00", "10%3A00", ""),
+        ("a%2Bb:1*", "a+b", "a+b", ""),
+        ("100%25:1*", "100%", "100%", ""),
+        ("a:1*,b:3*,b:2", "c", "b", "2"),
+        ("a:1*,b:3*,b:2", "b0", "b", "2"),
+        ("a:1*,b:3*", "a", "b", "3"),
+    ] {
+        let (text, expected) = (document(entries, written), (key.to_owned(), id.to_owned()));
+        assert_eq!(marker_after(None, &text), expected, "{written}");
+        assert_eq!(marker_after(None, &text.replace("VersionId", "Generation").replace("NextKey", "Next")), expected);
+    }
+    let folder = |written| {
+        document("a:1*", written).replace("<IsTr", "<CommonPrefixes><Prefix>b%253A/</Prefix></CommonPrefixes><IsTr")
+    };
+    for (written, key) in [("b%3A/", "b%3A/"), ("b%253A/z", "b%3A/z"), ("c", "b%3A/")] {
+        assert_eq!(marker_after(None, &folder(written)), (key.to_owned(), String::new()));
+    }
+}
+
+#[test]
+fn the_marker_of_a_list_of_objects_must_agree_too() {
+    let text = document("10%253A00:1", "10%3A00").replace("Version>", "Contents>").replace("NextKey", "Next");
+    let page = ListCursor::default().advance(Answer::parse(&text, Operation::ObjectsV1).unwrap(), ListQuery::default());
+    assert!(matches!(page.unwrap().next.unwrap().marker, Marker::Given { key, .. } if key == "10%3A00"));
+}
+
+#[test]
+fn after_an_empty_page_the_listing_goes_on_at_the_earliest_reading_that_advances() {
+    let empty = |written| document("x:1", written).replace("Version>", "Other>");
+    let cursor = advance(None, &document("10:1*", "10")).unwrap().next;
+    assert_eq!(marker_after(cursor.clone(), &empty("10%3A00")).0, "10%3A00");
+    assert_eq!(marker_after(cursor.clone(), &empty("%C3%A9")).0, "é");
+    let repeated = advance(cursor, &empty("10%3A00")).unwrap().next;
+    assert_eq!(marker_after(repeated, &empty("10%3A00")).0, "10:00");
+}
+
 #[test]
 fn googles_generations_become_versions_and_a_deleted_key_gets_a_marker() {
     let google = |entries, next| document(entries, next).replace("VersionId", "Generation").replace("NextKey", "Next");

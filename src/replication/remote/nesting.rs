@@ -120,7 +120,9 @@ impl Outbound {
     async fn is_object(&self, name: &str) -> Result<Option<bool>, CallError> {
         match self.remote(0).await.open(&ObjectName::latest(name).head()).await {
             Err(CallError::Refused(Refusal { status: 403, is_delete_marker: false, .. })) => Ok(None),
-            Err(CallError::Refused(Refusal { status: 404, is_delete_marker: false, .. })) => Ok(Some(false)),
+            Err(CallError::Refused(Refusal { status: 404, is_delete_marker: false, has_request_id: true, .. })) => {
+                Ok(Some(false))
+            }
             // SeaweedFS also answers for a folder.
             Ok(answer) if !answer.headers().contains_key("etag") => Ok(Some(false)),
             Ok(_) | Err(CallError::Refused(Refusal { status: 400..=405, .. })) => {

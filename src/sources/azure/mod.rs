@@ -112,7 +112,7 @@ impl Source for AzureSource {
     #[boxed]
     async fn head(&self, name: ObjectName<'_>) -> Result<ObjectHead, SourceError> {
         let container = self.container().await?;
-        Ok(describe(&container.send(container.blob(Method::HEAD, name.key)).await?))
+        describe(&container.send(container.blob(Method::HEAD, name.key)).await?)
     }
 
     #[boxed]
@@ -121,7 +121,7 @@ impl Source for AzureSource {
         let request = container.blob(Method::GET, entry.name()?.key).header("if-match", format!("\"{}\"", entry.etag));
         let answer = container.send(request.extent(&extent)).await?;
         // The answer to GET does not name the tier.
-        let head = ObjectHead { class: entry.class.clone(), ..describe(&answer) };
+        let head = ObjectHead { class: entry.class.clone(), ..describe(&answer)? };
         if head.etag == entry.etag { opened(answer, head, &extent) } else { Err(SourceError::Changed) }
     }
 
@@ -187,14 +187,18 @@ impl Container {
     }
 }
 
-fn describe(answer: &Answer) -> ObjectHead {
+/// Fails for an answer that describes no blob, such as the page of a proxy.
+fn describe(answer: &Answer) -> Result<ObjectHead, SourceError> {
+    if header(answer, "etag").is_empty() || header(answer, "x-ms-blob-type").is_empty() {
+        return Err(SourceError::Unavailable("the answer is not from Azure: it describes no blob".to_owned()));
+    }
     let md5 = if answer.headers().contains_key("content-range") { "x-ms-blob-content-md5" } else { "content-md5" };
-    ObjectHead {
+    Ok(ObjectHead {
         user: ObjectHead::user_metadata(answer.headers(), "x-ms-meta-"),
         md5: md5_from_base64(header(answer, md5)),
         class: class_of(header(answer, "x-ms-access-tier")).to_owned(),
         ..ObjectHead::of_http(answer.headers())
-    }
+    })
 }
 
 /// Returns the S3 class that has the purpose of an access tier.

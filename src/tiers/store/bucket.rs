@@ -9,11 +9,12 @@ use cairn_metadata::OutsidePermit;
 use cairn_remotes::limits::EMPTY_PAGES_MAX;
 use cairn_remotes::xml::Element;
 use cairn_remotes::{
-    Call, CallError, ListQuery, ListingStyle, Multipart, Payload, RemoteBucket, ServerSettings, Versions, version_id_of,
+    Call, CallError, Fault, ListQuery, ListingStyle, Multipart, Payload, Reading, RemoteBucket, RemoteSetting,
+    ServerSettings, Versions, Writing, version_id_of,
 };
 use cairn_runtime::Context;
 use cairn_s3::auth::SecretKey;
-use http::{Method, StatusCode};
+use http::StatusCode;
 
 use super::deletion::Deletion;
 
@@ -22,9 +23,18 @@ pub(super) struct Server(RemoteBucket);
 
 impl Server {
     pub(super) fn new(context: &Context, row: &TierRow, secret: SecretKey) -> Result<Self, String> {
-        let TierRow { endpoint, region, virtual_hosted, authority, access_key, .. } = row.clone();
+        let TierRow { endpoint, region, virtual_hosted, authority, access_key, credentials_file, .. } = row.clone();
         let listing = ListingStyle::V2;
-        let settings = ServerSettings { endpoint, region, virtual_hosted, listing, authority, access_key, secret };
+        let settings = ServerSettings {
+            endpoint,
+            region,
+            virtual_hosted,
+            listing,
+            authority,
+            access_key,
+            secret,
+            credentials_file,
+        };
         cairn_remotes::Server::new(context, settings)?.bucket(&row.bucket).map(Self)
     }
 
@@ -40,8 +50,12 @@ impl Server {
         body: Payload<'_>,
         class: &str,
     ) -> Result<String, CallError> {
-        let answer =
-            self.0.send(&creation(permit, object).optional_header("x-amz-storage-class", class).body(body)).await?;
+        let answer = self
+            .0
+            .send(
+                &creation(permit, Writing::PutObject, object).optional_header("x-amz-storage-class", class).body(body),
+            )
+            .await?;
         Ok(version_id_of(answer.headers()))
     }
 
@@ -51,7 +65,9 @@ impl Server {
         object: &'a str,
         class: &str,
     ) -> Result<Multipart<'a>, CallError> {
-        self.0.begin(creation(permit, object).optional_header("x-amz-storage-class", class)).await
+        self.0
+            .begin(creation(permit, Writing::CreateUpload, object).optional_header("x-amz-storage-class", class))
+            .await
     }
 
     pub(super) async fn complete(
@@ -61,7 +77,7 @@ impl Server {
         upload: &Multipart<'_>,
         etags: &[String],
     ) -> Result<String, CallError> {
-        match self.0.send(&upload.completion(Call::change(permit, Method::POST, object), etags)).await {
+        match self.0.send(&upload.completion(Call::change(permit, Writing::CompleteUpload, object), etags)).await {
             // An attempt whose answer was lost may have completed the upload.
             Err(error) if error.has_code("NoSuchUpload") && self.tail(object, 1).await.is_ok() => Ok(String::new()),
             answer => Ok(version_id_of(answer?.headers())),
@@ -99,8 +115,11 @@ impl Server {
         let mut cursor = None;
         for _ in 0..EMPTY_PAGES_MAX {
             let page = match self.0.list(query, cursor.take()).await {
-                // The key may lack the right for versions.
-                Err(error) if query.versions == Versions::All && !matches!(error, CallError::Http(_)) => {
+                // The key may lack the right for versions, or the server may not sort them.
+                Err(error)
+                    if query.versions == Versions::All
+                        && matches!(error.fault(), Fault::Refused | Fault::BadListing) =>
+                {
                     query.versions = Versions::Current;
                     continue;
                 }
@@ -120,9 +139,9 @@ impl Server {
         Err(CallError::Other("the server's listing does not end".to_owned()))
     }
 
-    /// Reads a setting of the bucket, such as `lifecycle`.
-    pub(super) async fn setting(&self, name: &str, root: &str) -> Result<Element, CallError> {
-        self.0.element(&Call::get("").query(name, ""), root).await
+    /// Reads a setting of the bucket.
+    pub(super) async fn setting(&self, setting: RemoteSetting) -> Result<Element, CallError> {
+        self.0.element(&Call::read(Reading::Setting(setting), "")).await
     }
 
     /// Returns all names in a small folder, without the folder.
@@ -160,6 +179,6 @@ impl Server {
 }
 
 /// Begins a call that creates an object. The type keeps servers and proxies from trying to compress the bytes.
-fn creation<'a>(permit: &OutsidePermit, object: &'a str) -> Call<'a> {
-    Call::change(permit, Method::PUT, object).header("content-type", "application/octet-stream")
+fn creation<'a>(permit: &OutsidePermit, operation: Writing, object: &'a str) -> Call<'a> {
+    Call::change(permit, operation, object).header("content-type", "application/octet-stream")
 }

@@ -3,8 +3,7 @@
 
 use cairn_metadata::OutsidePermit;
 use cairn_remotes::xml::Element;
-use cairn_remotes::{Call, CallError, Fault, RemoteBucket, version_id_of};
-use http::Method;
+use cairn_remotes::{Call, CallError, Fault, Reading, RemoteBucket, Writing, version_id_of};
 
 use crate::limits::UNLISTED_VERSIONS_MAX;
 
@@ -51,12 +50,10 @@ impl Deletion<'_> {
 
     /// Returns `None` if the server or the key cannot list versions.
     async fn list_versions(&self) -> Result<Option<Element>, CallError> {
-        let call = Call::get("").query("versions", "").query("prefix", self.object);
-        let answer = match self.bucket.send(&call).await {
-            Err(error @ CallError::Http(_)) => return Err(error),
-            answer => answer.ok().and_then(|answer| Element::parse(answer.body())),
-        };
-        Ok(answer.filter(|root| root.name.starts_with("List")))
+        match self.bucket.element(&Call::read(Reading::ListVersions, "").query("prefix", self.object)).await {
+            Err(error) if error.fault() == Fault::Refused => Ok(None),
+            listing => listing.map(Some),
+        }
     }
 
     /// Serves a key that may not list versions. A read tells the version id of the live object.
@@ -112,7 +109,7 @@ impl Deletion<'_> {
     }
 
     fn call(&self) -> Call<'_> {
-        Call::change(self.permit, Method::DELETE, self.object)
+        Call::change(self.permit, Writing::DeleteObject, self.object)
     }
 
     fn needs_rights(&self) -> CallError {

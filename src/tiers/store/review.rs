@@ -1,7 +1,7 @@
 //! Reads the settings of a tier's bucket, and looks for those that would harm the tier's objects.
 
 use cairn_remotes::xml::Element;
-use cairn_remotes::{CallError, printable};
+use cairn_remotes::{RemoteSetting, printable};
 use cairn_runtime::boxed;
 use futures::future;
 
@@ -24,8 +24,8 @@ impl Tier {
     /// Reads the bucket's lifecycle rules and its object lock. Changes nothing.
     #[boxed]
     pub async fn review_bucket(&self) -> BucketReview {
-        let rules = self.setting("lifecycle", "LifecycleConfiguration");
-        let lock = self.setting("object-lock", "ObjectLockConfiguration");
+        let rules = self.setting(RemoteSetting::Lifecycle);
+        let lock = self.setting(RemoteSetting::ObjectLock);
         let (rules, lock) = future::join(rules, lock).await;
         let mut review = BucketReview::default();
         match rules {
@@ -46,19 +46,14 @@ impl Tier {
     }
 
     /// Returns an empty element if the bucket lacks the setting.
-    async fn setting(&self, name: &str, root: &str) -> Result<Element, String> {
+    async fn setting(&self, setting: RemoteSetting) -> Result<Element, String> {
         let server = self.server().map_err(|error| error.to_string())?;
-        match self.parts.context.clock.within(PROBE_STEP_MAX, server.setting(name, root)).await {
-            Ok(Err(error)) if means_unset(&error) => Ok(Element::default()),
+        match self.parts.context.clock.within(PROBE_STEP_MAX, server.setting(setting)).await {
+            Ok(Err(error)) if error.is_unset() => Ok(Element::default()),
             Ok(read) => read.map_err(|error| error.to_string()),
             Err(_) => Err("the server does not answer".to_owned()),
         }
     }
-}
-
-fn means_unset(error: &CallError) -> bool {
-    let codes = ["NoSuchLifecycleConfiguration", "NoSuchLifecycle", "ObjectLockConfigurationNotFoundError"];
-    codes.iter().any(|code| error.has_code(code))
 }
 
 impl BucketReview {

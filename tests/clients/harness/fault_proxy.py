@@ -61,6 +61,8 @@ class Answer:
     body: bytes = b""
     midway: Callable[[], object] | None = None
     """Runs when half of the body is sent. It may raise `ConnectionError` to cut the body."""
+    is_chunked: bool = False
+    """Whether the body is sent without its length."""
 
 
 When = Callable[[Request], object]
@@ -389,10 +391,13 @@ class Connection(BaseHTTPRequestHandler):
     def send(self, answer: Answer) -> None:
         has_body = self.command != "HEAD" and answer.status not in (204, 304)
         self.send_response_only(answer.status)
-        for name, value in (answer.headers | ({"content-length": len(answer.body)} if has_body else {})).items():
+        framing = {"transfer-encoding": "chunked"} if answer.is_chunked else {"content-length": len(answer.body)}
+        for name, value in (answer.headers | (framing if has_body else {})).items():
             self.send_header(name, value)
         self.end_headers()
         body = answer.body if has_body else b""
+        if has_body and answer.is_chunked:
+            body = (b"%x\r\n%b\r\n" % (len(body), body) if body else b"") + b"0\r\n\r\n"
         self.wfile.write(body[: len(body) // 2])
         if answer.midway:
             answer.midway()

@@ -148,7 +148,7 @@ def rclone(*words: str | Path, check: bool = True, **stores: Deployment) -> subp
         for name, store in stores.items()
         for key, value in {
             "TYPE": "s3",
-            "PROVIDER": {"minio": "Minio", "seaweedfs": "SeaweedFS"}.get(store.kind, "Other"),
+            "PROVIDER": {"minio": "Minio", "seaweedfs": "SeaweedFS", "ceph": "Ceph"}.get(store.kind, "Other"),
             "ENV_AUTH": "false",
             "ENDPOINT": store.endpoint,
             "REGION": store.region,

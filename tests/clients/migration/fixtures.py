@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from conftest import closed_after_test
+from harness.ceph import Ceph
 from harness.deployment import Deployment, Server
 from harness.fault_proxy import FaultProxy
 from harness.foreign_stores import WEED, Minio, SeaweedFs
@@ -41,6 +42,13 @@ def seaweedfs(work_directory: Path) -> Iterator[SeaweedFs]:
     if not WEED.exists():
         pytest.skip("needs SeaweedFS, which install.py gets with micromamba")
     with closing(SeaweedFs(work_directory / "seaweedfs")) as store:
+        yield store.start()
+
+
+@pytest.fixture(scope="session")
+def ceph(work_directory: Path) -> Iterator[Ceph]:
+    """Tests with this fixture have the mark `SHARES_CEPH`."""
+    with closing(Ceph(work_directory / "ceph")) as store:
         yield store.start()
 
 

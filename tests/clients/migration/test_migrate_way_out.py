@@ -10,6 +10,7 @@ import pytest
 
 from harness.accounts import AdminCli, admin_url, new_account, random_name
 from harness.bucket_comparison import contents_of, differences, listed_versions
+from harness.ceph import SHARES_CEPH
 from harness.errors import refused
 from harness.fault_proxy import download_of, is_listing, is_write
 from harness.foreign_stores import new_bucket, rclone
@@ -28,7 +29,7 @@ def migrate(migrate, proxy_to):
     disable_all(migrate.store)
 
 
-@pytest.fixture(params=["minio", "seaweedfs"])
+@pytest.fixture(params=["minio", "seaweedfs", pytest.param("ceph", marks=SHARES_CEPH)])
 def foreign(request):
     return request.getfixturevalue(request.param)
 
