@@ -326,3 +326,6 @@ pub const CLOCK_JUMP_MS: u64 = 3_600_000;
 /// A clock that is further behind than this dates no versions, because they would be due as soon as it is set right. A
 /// start trusts a gap of a week, so undoing such a gap must raise no doubt.
 pub const CLOCK_BEHIND_MS: u64 = 7 * 86_400_000;
+
+/// Versions that one `SettleKey` keeps or declines. Each costs one write.
+pub const SETTLED_VERSIONS_MAX: usize = 256;

@@ -35,6 +35,8 @@ pub struct Description {
     pub meta: ObjectMeta,
     /// Set if the version is an unchanged backup of a version in a Cairn.
     pub provenance: Option<Provenance>,
+    /// The names of the source's tags that `meta` lacks, because Cairn refuses them.
+    pub refused_tags: Vec<String>,
 }
 
 pub struct TranslatedAcl {
@@ -83,13 +85,22 @@ impl Importer {
             return Err(ImportError::SetAside(reason));
         }
         let settings = &self.bucket().settings;
-        let lock = Some(self.lock_of(entry, head).await?).filter(|lock| *lock != ObjectLock::default());
+        let lock = Some(self.lock_to_copy(entry, self.lock_of(entry, head).await?))
+            .filter(|lock| *lock != ObjectLock::default());
         if lock.is_some() && !settings.object_lock {
             return Err(ArrivalError::ObjectLockOff.into());
         }
-        let class = if head.class.is_empty() { &entry.class } else { &head.class };
+        let class = match self.migration().restore {
+            // The class at a backup says nothing about the original's, and could be an archive.
+            Some(_) => settings.default_class.as_str(),
+            None if head.class.is_empty() => &entry.class,
+            None => &head.class,
+        };
         let provenance = self.provenance_of(entry, head);
         let link = provenance.as_ref().filter(|_| head.size == Some(0));
+        let needs_tags = tags == Tags::Always || head.tag_count > 0;
+        let pairs = if needs_tags { self.tags_of(entry, head).await? } else { Vec::new() };
+        let refused_tags = pairs.iter().filter(|pair| is_refused_tag(pair)).map(|(name, _)| name.clone()).collect();
         let meta = ObjectMeta {
             symlink_target: link.and_then(|original| original.symlink_target.clone()),
             owner: self.bucket().access.owner.clone(),
@@ -97,15 +108,11 @@ impl Importer {
             headers: head.headers.clone(),
             user,
             lock,
-            tags: if tags == Tags::Always || head.tag_count > 0 {
-                self.tags_of(entry, head).await?
-            } else {
-                Vec::new()
-            },
+            tags: kept_tags(pairs)?,
             acl: if self.migration().acls { self.acl_of(entry).await?.map(|acl| acl.encode()) } else { None },
             ..ObjectMeta::default()
         };
-        Ok(Description { meta, provenance })
+        Ok(Description { meta, provenance, refused_tags })
     }
 
     /// Returns the provenance, unless somebody has written other bytes with the old metadata.
@@ -132,9 +139,7 @@ impl Importer {
 
     pub(crate) async fn tags_of(&self, entry: &Entry, head: &ObjectHead) -> Result<Vec<(String, String)>, ImportError> {
         let pairs = self.source().tags(entry).await;
-        let pairs = if head.tag_count == 0 { if_supported(pairs)? } else { pairs? };
-        let tags = TagSet::new(TagHolder::Object, pairs).map(TagSet::into_pairs);
-        tags.map_err(|error| ImportError::SetAside(format!("the tags are invalid: {}", printable(&error.message))))
+        Ok(if head.tag_count == 0 { if_supported(pairs)? } else { pairs? })
     }
 
     async fn acl_of(&self, entry: &Entry) -> Result<Option<Acl>, ImportError> {
@@ -178,6 +183,18 @@ impl Importer {
             .await
             .map_err(|error| ImportError::outage(&error))
     }
+}
+
+/// Returns whether no client could set this tag in Cairn, such as one whose name begins with `aws:`.
+pub fn is_refused_tag(pair: &(String, String)) -> bool {
+    TagSet::new(TagHolder::Object, vec![pair.clone()]).is_err()
+}
+
+/// Leaves the refused tags out. Fails if the others are too many or repeat a name, as nothing says which to drop.
+fn kept_tags(mut pairs: Vec<(String, String)>) -> Result<Vec<(String, String)>, ImportError> {
+    pairs.retain(|pair| !is_refused_tag(pair));
+    let tags = TagSet::new(TagHolder::Object, pairs).map(TagSet::into_pairs);
+    tags.map_err(|error| ImportError::SetAside(format!("the tags are invalid: {}", printable(&error.message))))
 }
 
 /// Counts an attribute as unset if the store lacks the feature. A missing right is `Hidden`, and stays an error.

@@ -28,7 +28,7 @@ impl S3Source {
     /// Looks the remote up for each call, because its endpoint and keys can change.
     async fn bucket(&self) -> Result<RemoteBucket, SourceError> {
         let bucket = self.remotes.bucket(&self.address.remote, &self.address.bucket).await?;
-        Ok(bucket.with_retry(Retry::UnlessThrottled).with_loop_mark())
+        Ok(bucket.with_retry(Retry::UnlessThrottled).with_loop_mark().pinned_to(self.address.pin.as_ref()))
     }
 }
 
@@ -113,7 +113,17 @@ impl Source for S3Source {
 fn entry(listed: Listed) -> Entry {
     let Listed { key, version_id, is_latest, is_marker, size, etag, modified, class, .. } = listed;
     let kind = if is_marker { EntryKind::DeleteMarker } else { EntryKind::Object };
-    Entry { key, kind, version_id, is_latest, size: Some(size), modified: Some(modified), etag, md5: None, class }
+    Entry {
+        key,
+        kind,
+        version_id,
+        is_latest,
+        size: Some(size),
+        modified: Some(modified),
+        etag,
+        class,
+        ..Entry::default()
+    }
 }
 
 /// A listing that is refused says nothing about any object.

@@ -88,6 +88,8 @@ pub struct Entry {
     pub is_latest: bool,
     pub size: Option<u64>,
     pub modified: Option<UnixMillis>,
+    /// A file's `ctime`. `mv` and `cp -p` give a new file an old `modified`, but cannot set this time.
+    pub changed: Option<UnixMillis>,
     /// An S3 source's ETag, as given and without quotes. For other sources, any text that changes with the bytes.
     pub etag: String,
     /// The MD5 that the listing promises. Never taken from an ETag.

@@ -82,10 +82,8 @@ fn overview(lines: &[MigrationLine]) -> String {
 fn details(line: &MigrationLine) -> String {
     let counted = |count: u64, noun: &str| (count > 0).then(|| format!("{count} {noun}"));
     let verdict = |proof: &Summary| match proof.equal {
-        true if line.proof_is_outdated => "outdated",
-        true => "equal",
-        false if proof.may_finish() => "its findings are accepted",
-        false => "not equal",
+        true if line.proof_is_outdated => "outdated".to_owned(),
+        _ => proof.verdict().to_lowercase(),
     };
     let write_back = match line.write_back {
         true => ", with write-back",

@@ -1,21 +1,25 @@
 //! Decides whether this bucket hides a version of the source that no client has chosen to hide. These rules only
 //! report: they never change the winner.
 
-use cairn_catalog::rows::VersionRow;
+use cairn_catalog::rows::{SourceVersion, VersionRow};
 use cairn_types::UnixMillis;
 
-use super::identity::has_content_of;
+use super::identity::{has_content_of, source_version};
 use super::{Fate, Planner};
+
+const SETTLE: &str = "Run `cairn migrate settle BUCKET KEY --take source|cairn`";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Conflict {
-    #[error("the key was changed in Cairn, and later at the source: write or delete it in Cairn again")]
+    #[error("the key was changed in Cairn, and later at the source. {SETTLE}")]
     ChangedOnBothSides,
-    #[error("the source has removed or replaced a version whose copy is locked")]
+    #[error("the source has removed or replaced a version whose copy is locked. {SETTLE}")]
     Locked,
-    #[error("the bucket had other content before the migration: write the right content, as a delete can lose the key")]
+    #[error("the source has removed a version whose tags or ACL a client has changed in Cairn. {SETTLE}")]
+    Edited,
+    #[error("the bucket had other content before the migration. {SETTLE}")]
     InTarget,
-    #[error("the source lists only noncurrent versions, and no delete marker: delete or write the key in Cairn")]
+    #[error("the source lists only noncurrent versions, and no delete marker. {SETTLE}")]
     NoLatest,
 }
 
@@ -63,7 +67,19 @@ impl Planner<'_> {
     fn is_changed_on_both_sides(&self) -> bool {
         let (Some(newest), Some(last_change)) = (self.sides.entries.first(), self.last_change()) else { return false };
         let is_same = self.sides.rows.first().map_or_else(|| newest.is_marker(), |row| has_content_of(row, newest));
-        self.plan.is_claimed && self.is_latest_hidden() && !is_same && self.rules.our_time(newest) > Some(last_change.0)
+        let is_news = || match self.settled_against() {
+            Some(known) => *known != source_version(newest),
+            None => self.rules.our_time(newest).max(newest.changed.map(|time| time.0)) > Some(last_change.0),
+        };
+        self.plan.is_claimed && self.is_latest_hidden() && !is_same && is_news()
+    }
+
+    /// Returns the source's version over which an operator has chosen the key's present state.
+    fn settled_against(&self) -> Option<&SourceVersion> {
+        match self.rows_of_clients().next() {
+            Some(row) => row.settled.as_deref(),
+            None => self.sides.tombstones.iter().max_by_key(|tombstone| tombstone.deleted)?.settled.as_ref(),
+        }
     }
 
     /// Returns when a client has chosen the key's present state. A delete below a client's version chooses nothing.

@@ -148,6 +148,11 @@ fn order_at(position: u128, region: RegionNumber, hash: u32) -> VersionOrder {
     VersionOrder { time: (position / SLOTS) as u64, region, index }
 }
 
+/// Returns an order with the time `time`, for a version that needs no place between others.
+pub(super) fn order_of(entry: &Entry, time: u64, region: RegionNumber) -> VersionOrder {
+    order_at(u128::from(time) * SLOTS + SLOTS / 2, region, hash_of(entry))
+}
+
 fn hash_of(entry: &Entry) -> u32 {
     let md5 = entry.md5.map(|md5| md5.0).unwrap_or_default();
     Digest128::of(entry.size.unwrap_or(0), &[&source_version(entry).encode()[..], &md5].concat()).0 as u32

@@ -115,7 +115,7 @@ impl Overlay {
             self.report_loss().await;
         }
         if let Some(at) = lost_copy(lookup.version_id.as_ref(), &sides, &plan)
-            && (plan.rows[at] == RowFate::Blocked || self.shows_all_copies().await?)
+            && (plan.rows[at] != RowFate::Remove || self.shows_all_copies().await?)
         {
             let copy = self.stored(&lookup.key, LookupTarget::Exact(sides.rows[at].order), &lookup.body).await?;
             return copy.map(Located::Here).ok_or(ThroughError::Changed);
@@ -210,7 +210,10 @@ fn outlives_original(id: &VersionId, sides: &KeySides, plan: &KeyPlan) -> bool {
 /// Returns the position of the copy without an original that a request would find, if the source had that original.
 /// Such a copy is served while the migration is held, or if a client has changed its tags or ACL.
 fn lost_copy(id: Option<&VersionId>, sides: &KeySides, plan: &KeyPlan) -> Option<usize> {
-    let is_edited = |at: &usize| plan.rows[*at] == RowFate::Blocked && sides.rows[*at].has_tags_or_acl_of_client();
+    let is_edited = |at: &usize| match plan.rows[*at] {
+        RowFate::Blocked => sides.rows[*at].has_tags_or_acl_of_client(),
+        fate => fate == RowFate::Kept && sides.rows[*at].settled.is_some(),
+    };
     let at = match id {
         Some(id) => sides.rows.iter().position(|row| row.id() == *id)?,
         None => plan.rows.iter().position(|fate| *fate != RowFate::Remove).filter(is_edited).unwrap_or(0),

@@ -11,6 +11,7 @@ mod pieces;
 mod upload;
 
 use bytes::Bytes;
+use cairn_catalog::command::Settlement;
 use cairn_catalog::reply::ImportOutcome;
 use cairn_catalog::rows::{
     Amount, BodyFacts, ChecksumOrigin, Evidence, Imported, ObjectMeta, VersionKind, VersionRow, VersionState,
@@ -66,6 +67,8 @@ pub(crate) struct Transfer<'a> {
     description: Description,
     /// Encrypts at most one body as a whole. Each part gets a salt of its own.
     encryption: Option<NewEncryption>,
+    /// Set if an operator takes the source's side in a conflict.
+    pub(crate) settles: Option<Settlement>,
 }
 
 pub(crate) struct Stored {
@@ -89,9 +92,12 @@ impl<'a> Transfer<'a> {
     /// Returns a transfer without metadata, which is all that a delete marker needs.
     pub(crate) fn bare(importer: &'a Importer, key: ObjectKey, entry: &'a Entry, placement: Placement) -> Self {
         let meta = ObjectMeta { owner: importer.bucket().access.owner.clone(), ..ObjectMeta::default() };
-        let (head, promise, description) =
-            (ObjectHead::default(), Promise::default(), Description { meta, provenance: None });
-        Self { importer, key, entry, placement, head, promise, description, encryption: None }
+        let (head, promise, description) = (
+            ObjectHead::default(),
+            Promise::default(),
+            Description { meta, provenance: None, refused_tags: Vec::new() },
+        );
+        Self { importer, key, entry, placement, head, promise, description, encryption: None, settles: None }
     }
 
     pub(crate) async fn describe(&mut self, head: ObjectHead) -> Result<(), ImportError> {
@@ -172,7 +178,9 @@ impl<'a> Transfer<'a> {
         }
         let (objects, view) = (self.importer.model().objects(), self.importer.bucket().view());
         let (imported, replaces) = (self.imported(&row, evidence), self.placement.replaces);
-        let request = ImportRequest { key: self.key.clone(), state: VersionState::of(row), imported, replaces };
+        let settles = self.settles.clone().map(Box::new);
+        let request =
+            ImportRequest { key: self.key.clone(), state: VersionState::of(row), imported, replaces, settles };
         let outcome = objects.import(&view, request, bytes).await;
         if matches!(outcome, Err(ArrivalError::Object(ObjectError::QuotaExceeded(_)))) {
             note_refusal(objects.session(), view.id);

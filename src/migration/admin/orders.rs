@@ -1,5 +1,6 @@
 //! The operations that steer a migration.
 
+use cairn_catalog::format::SETTLEMENT_FORMAT;
 use cairn_imports::progress::{Division, PassKind, Stage};
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_model::buckets::{Ending, Migration, Phase};
@@ -9,10 +10,12 @@ use cairn_types::record::Record;
 use serde::{Deserialize, Serialize};
 
 use super::status::{MigrationList, named, source_text};
+use crate::hidden::{HiddenChoice, note_of_cancel};
+use crate::identity;
 use crate::limits::{BANDWIDTH_MIN, CHANGE_ATTEMPTS_MAX};
 use crate::phases::Attached;
 use crate::progress::{Progress, new_pass};
-use crate::verify::VerifyOrder;
+use crate::verify::{Acceptance, VerifyOrder};
 
 /// New limits. An absent one stays as it is, and 0 removes one.
 #[derive(Clone, Copy)]
@@ -44,6 +47,12 @@ pub struct LimitMigration {
     pub bucket: String,
     pub bytes_per_second: Option<u64>,
     pub requests_per_second: Option<u64>,
+    /// Further patterns of keys to leave out. The copies that have arrived stay.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude: Vec<String>,
+    /// Patterns to take back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub include: Vec<String>,
 }
 
 impl Perform for LimitMigration {
@@ -57,8 +66,14 @@ impl Perform for LimitMigration {
     async fn perform(self, by: &Administrator) -> Result<MigrationList, AdminError> {
         let limits = Limits { bytes: self.bytes_per_second, requests: self.requests_per_second }.checked()?;
         let mut attached = active_or_auditing(named(by, &self.bucket).await?)?;
+        if !self.exclude.is_empty() || !self.include.is_empty() {
+            attached = active(attached)?;
+            super::exclusions::change(by, &mut attached, &self.exclude, &self.include).await?;
+        }
         attached.change(&|migration| limits.apply(migration)).await?;
-        MigrationList::read(by, &attached).await
+        let mut list = MigrationList::read(by, &attached).await?;
+        list.notes.extend(super::exclusions::write_back_warning(&attached.migration));
+        Ok(list)
     }
 }
 
@@ -102,21 +117,30 @@ impl Perform for PauseMigration {
 #[serde(deny_unknown_fields)]
 pub struct ResumeMigration {
     pub bucket: String,
-    /// Lets the next pass remove as many keys as the status shows in `held_removals`.
+    /// Accepts the losses that hold the migration. The next pass hides their copies, and destroys none.
     #[serde(default)]
     pub allow_removals: bool,
+    /// Makes the store that answers at the source's address now the source, in place of the one that `start` has found.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accept_source: bool,
 }
 
 impl Perform for ResumeMigration {
     type Answer = MigrationList;
 
     fn about(&self) -> String {
-        about(&self.bucket) + if self.allow_removals { ", with removals allowed" } else { "" }
+        about(&self.bucket)
+            + if self.allow_removals { ", with removals allowed" } else { "" }
+            + if self.accept_source { ", with another store as the source" } else { "" }
     }
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<MigrationList, AdminError> {
-        let attached = named(by, &self.bucket).await?;
+        let mut attached = named(by, &self.bucket).await?;
+        if self.accept_source {
+            attached = active_or_auditing(attached)?;
+            identity::accept_source(&mut attached).await?;
+        }
         if attached.migration.is_suspended() {
             return end_suspension(by, attached, self.allow_removals).await;
         }
@@ -155,10 +179,10 @@ async fn end_suspension(
     let name = attached.name();
     let source = source_text(&attached.migration);
     let removals = match allows_removals {
-        true => "The next pass removes their copies, unless they are many".to_owned(),
+        true => "The next pass hides their copies, unless they are many".to_owned(),
         false => format!(
-            "Their copies are kept until `cairn migrate resume {name} --allow-removals`, and `cairn migrate cancel \
-             {name}` shows them again"
+            "The next pass then holds the migration, and shows their copies again until `cairn migrate resume {name} \
+             --allow-removals`"
         ),
     };
     list.notes.extend(is_open.then(|| {
@@ -188,7 +212,11 @@ impl Perform for RunMigration {
     async fn perform(self, by: &Administrator) -> Result<MigrationList, AdminError> {
         let attached = named(by, &self.bucket).await?;
         let is_open = attached.migration.ending.is_none();
-        let progress = attached.ledger().change(&|progress| progress.control.is_pass_requested |= is_open).await?;
+        let request = |progress: &mut Progress| {
+            identity::lift_stop(&mut progress.control);
+            progress.control.is_pass_requested |= is_open;
+        };
+        let progress = attached.ledger().change(&request).await?;
         MigrationList::of(by, &attached, &progress).await
     }
 }
@@ -215,7 +243,12 @@ impl Perform for CancelMigration {
         for _ in 0..CHANGE_ATTEMPTS_MAX {
             let mut attached = named(by, &self.bucket).await?;
             if attached.bucket.migration().is_none() {
-                return MigrationList::read(by, &attached).await;
+                let progress = attached.ledger().read().await?;
+                let mut list = MigrationList::of(by, &attached, &progress).await?;
+                if attached.migration.ending == Some(Ending::Cancelled) {
+                    list.notes.extend(note_of_cancel(&attached.name(), progress.control.hidden));
+                }
+                return Ok(list);
             }
             if attached.migration.ending.is_none() && attached.writes_back() && !self.keep_write_back {
                 let (name, source) = (attached.name(), &attached.migration.source);
@@ -240,15 +273,22 @@ impl Perform for CancelMigration {
 
 /// Returns at once. The state then goes through `finishing` and `verifying` to `finished`, or back to `following` with
 /// the findings in `proof`. A repeat begins anew, so that its proof covers every write before it.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 pub struct FinishMigration {
     pub bucket: String,
     /// Detaches the source in spite of findings.
     #[serde(default)]
     pub force: bool,
+    /// `"keep"`, `"free"` or `{"free-up-to": VERSIONS}`. Without it, the hidden copies are freed unless the migration is
+    /// held. If it does not cover them, the source stays attached, and the status has `needs_hidden_choice`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hidden: Option<HiddenChoice>,
     /// `BUCKET` or `BUCKET/PREFIX` for the report.
     pub report: Option<String>,
+    /// The place of an earlier report. Exactly its findings do not stop this `finish`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept: Option<String>,
 }
 
 impl Perform for FinishMigration {
@@ -269,9 +309,16 @@ impl Perform for FinishMigration {
         if attached.is_disabled().await {
             return Err(AdminError::Refused(format!("{PAUSE_REASON}. Enable the account, and finish then")));
         }
+        let mut accept = None;
+        if let Some(report) = &self.accept {
+            by.require_format(SETTLEMENT_FORMAT, "accepted findings").await?;
+            accept = Some(Acceptance::new(&by.model, &attached.bucket, &attached.migration, report).await?);
+        }
         let order = VerifyOrder::new(&by.model, &attached.bucket, false, self.report.as_deref()).await?;
+        let order = VerifyOrder { accept, ..order };
         let kind = if self.force { PassKind::ForcedFinish } else { PassKind::Finish };
         let pass = new_pass(&by.model, kind, order.encode());
+        let pass = HiddenChoice::store(self.hidden, pass);
         let finish = |progress: &mut Progress| {
             if progress.control.pass.stage != Stage::Detaching && !is_in_deep_verify(progress) {
                 progress.begin(pass.clone());
@@ -348,7 +395,7 @@ fn about(bucket: &str) -> String {
     Entity::Bucket(bucket.to_owned()).to_string()
 }
 
-fn unsuspended(attached: Attached) -> Result<Attached, AdminError> {
+pub(super) fn unsuspended(attached: Attached) -> Result<Attached, AdminError> {
     match attached.suspension() {
         Some(reason) => Err(AdminError::Refused(format!("the migration is suspended: {reason}"))),
         None => Ok(attached),

@@ -39,6 +39,9 @@ pub struct Selection {
     pub latest_only: bool,
     #[serde(default)]
     pub acls: bool,
+    /// Leaves out the keys that match one of these patterns in the target. `*` stands for any characters.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exclude: Vec<String>,
     /// The owner of the buckets. The default is the caller's account.
     pub account: Option<AccountReference>,
 }
@@ -59,7 +62,14 @@ impl Chosen {
     pub(crate) fn doubts(&self) -> Vec<String> {
         let Migration { source_prefix: from, prefix: to, since, started, .. } = &self.migration;
         let lacks_slash = !from.is_empty() && !to.is_empty() && from.ends_with('/') != to.ends_with('/');
+        let is_outside = |pattern: &&String| {
+            let start = pattern.split('*').next().unwrap_or_default();
+            !start.starts_with(to) && !to.starts_with(start)
+        };
+        let idle = self.migration.exclude.iter().find(is_outside);
         let doubts = [
+            super::exclusions::write_back_warning(&self.migration),
+            idle.map(|pattern| format!("--exclude {pattern} matches nothing, because all keys here begin with {to}")),
             lacks_slash.then(|| format!("only one prefix ends in /, so the key {from}x becomes {to}x")),
             from.contains('*').then(|| format!("* is no wildcard: only keys that begin with {from} are copied")),
             (*since > Some(*started)).then(|| "--since lies in the future, so it leaves out every version".to_owned()),
@@ -102,7 +112,7 @@ impl Selection {
         shown(format!("{source} to {}", if target.contains("://") { "a URL" } else { target }).as_bytes())
     }
 
-    pub(crate) fn names_all_buckets(&self) -> bool {
+    pub fn names_all_buckets(&self) -> bool {
         self.target.is_none() && split(&self.source).1.is_empty()
     }
 
@@ -111,6 +121,7 @@ impl Selection {
         by.require_format(MIGRATION_FORMAT, "migrations").await?;
         let (account, context) = (by.account(self.account.as_ref()).await?, by.model.context());
         let (since, (sources, source_prefix)) = (self.since()?, self.sources(by).await?);
+        let exclude = super::exclusions::checked(by, self.exclude.clone()).await?;
         let (mut chosen, now) = (Vec::new(), context.clock.wall());
         for source in sources {
             let (name, prefix) = match (&self.target, &source) {
@@ -134,12 +145,13 @@ impl Selection {
                 since,
                 latest_only: self.latest_only,
                 acls: self.acls,
+                exclude: exclude.clone(),
                 started: now,
                 first_started: now,
                 ..Migration::default()
             };
             let ended = bucket.as_ref().and_then(|bucket| bucket.ended_migration());
-            let earlier = ended.filter(|old| continues(&migration, old));
+            let earlier = ended.filter(|old| old.restore.is_none() && continues(&migration, old));
             if let Some(old) = &earlier {
                 inherit(&mut migration, old);
             }

@@ -29,6 +29,8 @@ pub(super) struct Mapping<'a> {
     pub(super) prefix: &'a str,
     /// Whether the target had objects below `prefix` before the migration.
     pub(super) had_objects: bool,
+    /// Whether the target must get no new object lock or default retention.
+    pub(super) keeps_lock: bool,
     pub(super) source_block: PublicAccessBlock,
     /// Whether the source's policy has the meaning that MinIO gives it.
     pub(super) has_minio_policy: bool,
@@ -122,10 +124,20 @@ fn document(bucket: &Bucket, mapping: &Mapping<'_>, kind: BucketConfiguration, t
         false
     });
     losses.dedup();
+    let notes = Vec::from_iter(drop_refused_tags(&mut root));
     match Configured::check(bucket, kind, xml_of(&root).as_bytes()) {
-        Ok(configured) => Translation::of(configured, losses),
+        Ok(configured) => Translation { notes, ..Translation::of(configured, losses) },
         Err(error) => Translation::lost(error.message),
     }
+}
+
+/// Takes the tags that Cairn refuses out of a bucket's tag set, and returns a note that names them.
+fn drop_refused_tags(root: &mut Element) -> Option<String> {
+    let set = root.children.iter_mut().find(|child| child.name == "TagSet")?;
+    let pair = |tag: &Element| (tag.exact("Key").to_owned(), tag.exact("Value").to_owned());
+    let refused = set.children.extract_if(.., |tag| cairn_imports::is_refused_tag(&pair(tag)));
+    let names: Vec<_> = refused.map(|tag| pair(&tag).0).collect();
+    (!names.is_empty()).then(|| format!("without tags that Cairn refuses: {}", names.join(" ")))
 }
 
 /// Replaces the source's KMS key by the key of the same name in the account that owns the target.

@@ -18,6 +18,12 @@ pub(super) enum Outcome {
     /// The copy is complete, but has another id, time or class for a known reason.
     Adjusted,
     LeftOut,
+    /// A finding that `finish --accept` has named.
+    Accepted,
+    /// The source no longer has the version, and clients do not see its copy.
+    Hidden,
+    /// A restore has left the key as it was, although the backup has another state.
+    Kept,
     ChangedByClient,
     Extra,
     Missing,
@@ -36,6 +42,9 @@ impl Outcome {
             Self::Matching => "matching",
             Self::Adjusted => "adjusted",
             Self::LeftOut => "left-out",
+            Self::Accepted => "accepted",
+            Self::Hidden => "hidden",
+            Self::Kept => "kept",
             Self::ChangedByClient => "changed-by-client",
             Self::Extra => "extra",
             Self::Missing => "missing",

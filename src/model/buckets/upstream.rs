@@ -34,6 +34,15 @@ record_enum! {
     }
 }
 
+record_enum! {
+    /// Says when a migration may give a bucket that existed before it object lock, or a default retention.
+    pub enum LockConsent {
+        /// The operator has accepted the source's lock as it was at the start.
+        1 => AtStart,
+        2 => Never,
+    }
+}
+
 record! {
     /// Copies the keys with one prefix from a source into a bucket.
     pub struct Migration {
@@ -63,6 +72,12 @@ record! {
         18 => pub first_started: UnixMillis,
         /// Set by a restore or a recovery, together with `paused` (`cairn_catalog::rows::MigrationSwitches`).
         19 => pub restored: bool,
+        /// Set if the source is a backup. Needs format 3.
+        50 => pub restore: Option<super::Restore>,
+        /// The patterns of the keys that are left out, sorted. Needs format 3.
+        65 => pub exclude: Vec<String>,
+        /// Absent if the migration has created the bucket, and before format 3.
+        75 => pub lock_consent: Option<LockConsent>,
     }
 }
 

@@ -210,7 +210,8 @@ fn entry_of(key: Bytes, status: FileStatus) -> Entry {
         FileKind::Regular => {
             // The `ctime` also shows a change by `cp -p` or `rsync -t`.
             let etag = format!("{size:x}.{modified_ns:x}.{changed_ns:x}");
-            Entry { size: Some(size), modified: Some(millis(modified_ns)), etag, ..Entry::unversioned(key) }
+            let changed = Some(millis(changed_ns));
+            Entry { size: Some(size), modified: Some(millis(modified_ns)), changed, etag, ..Entry::unversioned(key) }
         }
         FileKind::Link => unreadable(key, "it is a symbolic link, which is not followed"),
         FileKind::Folder | FileKind::Special => unreadable(key, "it is no regular file"),

@@ -8,7 +8,13 @@ use cairn_s3::checksum::Md5Digest;
 use crate::limits::{URL_LIST_COLUMNS_MAX, URL_LIST_ROWS_MAX, URL_LIST_TITLE_ROWS_MAX};
 use crate::url::Url;
 
+const NAME_THE_COLUMNS: &str = "If this line is a title or names the columns, the list needs a line with the names `url` \
+                                and `key` before its first URL";
+
 const DELIMITERS: [char; 4] = ['\t', ',', ';', '|'];
+
+/// The names of the key's column, the best first. `name` could be a caption, so it is none of them.
+const KEY_NAMES: [&str; 4] = ["key", "objectkey", "path", "filename"];
 
 #[derive(Clone)]
 pub(super) struct Row {
@@ -26,9 +32,10 @@ struct Columns {
     size: Option<usize>,
     md5: Option<usize>,
     count: usize,
+    is_named: bool,
 }
 
-const UNNAMED: Columns = Columns { url: 0, key: 1, size: Some(2), md5: Some(3), count: 4 };
+const UNNAMED: Columns = Columns { url: 0, key: 1, size: Some(2), md5: Some(3), count: 4, is_named: false };
 
 /// Returns the rows, sorted by key.
 pub(super) fn parse(bytes: &[u8]) -> Result<Vec<Row>, String> {
@@ -38,6 +45,11 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Vec<Row>, String> {
     while let Some(Record { line, fields }) = records.read()? {
         match columns.row(line, &fields) {
             Ok(row) => rows.push(row),
+            Err(reason)
+                if rows.is_empty() && !columns.is_named && !fields.first().is_some_and(|url| Url::has_scheme(url)) =>
+            {
+                return Err(format!("line {line}: {reason}. {NAME_THE_COLUMNS}"));
+            }
             Err(reason) => return Err(format!("line {line}: {reason}")),
         }
         if rows.len() > URL_LIST_ROWS_MAX {
@@ -107,7 +119,8 @@ impl Columns {
         let plain = |field: &String| field.replace(|sign: char| !sign.is_alphanumeric(), "").to_lowercase();
         let find = |names: &[&str]| fields.iter().position(|field| names.contains(&plain(field).as_str()));
         let (size, md5) = (find(&["size", "sizebytes", "bytes"]), find(&["md5", "md5sum", "contentmd5"]));
-        Some(Self { url: find(&["url"])?, key: find(&["key"])?, size, md5, count: fields.len() })
+        let key = KEY_NAMES.into_iter().find_map(|name| find(&[name]))?;
+        Some(Self { url: find(&["url"])?, key, size, md5, count: fields.len(), is_named: true })
     }
 
     fn row(&self, line: usize, fields: &[String]) -> Result<Row, &'static str> {
@@ -216,11 +229,16 @@ mod tests {
         }
         assert_eq!(read(b"\"http://h/,\",\" a\"\"b \"").unwrap(), ["http://h/, < a\"b > None None"]);
         assert_eq!(read(b"key,url\n#1,http://h/").unwrap(), ["http://h/ <#1> None None"]);
+        assert_eq!(read(b"URL,File name\nhttp://h/,a").unwrap(), ["http://h/ <a> None None"]);
+        assert_eq!(read(b"filename,url,key\na,http://h/,b").unwrap(), ["http://h/ <b> None None"]);
     }
 
     #[test]
     fn a_doubtful_list_is_refused_without_showing_a_url() {
-        let cases: [(&[u8], &str); 11] = [
+        let cases: [(&[u8], &str); 14] = [
+            (b"Photos of 2024\nhttp://h/secret,a", "the names `url` and `key`"),
+            (b"link;caption\nhttp://h/secret;a", "the names `url` and `key`"),
+            (b"a,http://h/secret", "the names `url` and `key`"),
             (b"", "needs a URL and a key"),
             (b"url,key\n", "has no URL"),
             (b"http://h/secret", "needs a URL and a key"),

@@ -27,8 +27,13 @@ impl KeyState {
     pub(super) fn has_later_write(&self, entries: &[&Entry]) -> bool {
         let Some((current, below)) = entries.split_last() else { return false };
         let is_same = self.versions.last().is_some_and(|latest| current.has_content_of(latest));
-        if current.is_marker || current.is_just_sent || is_same {
+        if current.is_marker || current.is_just_sent || is_same || self.is_overruled(current) {
             return false;
+        }
+        // An operator's choice holds for one version of the source, whatever the clocks say.
+        let is_chosen = self.versions.last().is_some_and(|latest| latest.settled.is_some());
+        if is_chosen && self.writes_back.is_some() && !current.is_from(self.bucket) {
+            return true;
         }
         let delay = current.stored.0.saturating_sub(self.last_change());
         match &current.provenance {
@@ -42,6 +47,13 @@ impl KeyState {
             Some(of) => !self.keeps_history && of.is_edited_in(&current.head) && delay > REMOTE_REQUEST_DELAY_MS,
             None => delay > 0,
         }
+    }
+
+    /// Returns whether an operator has chosen the latest version here over this object at a migration's source.
+    pub(super) fn is_overruled(&self, entry: &Entry) -> bool {
+        let known = self.versions.last().and_then(|latest| latest.settled.as_ref());
+        self.writes_back.is_some()
+            && known.is_some_and(|known| known.id == entry.id() && known.etag.eq_ignore_ascii_case(&entry.head.etag))
     }
 
     /// Returns whether `top` repeats an older copy, although the order of our versions has no need for it.
