@@ -20,6 +20,7 @@
 pub mod account;
 pub mod class;
 pub mod clock;
+mod credentials_file;
 pub mod disk;
 pub mod domain;
 pub mod explain;
@@ -40,8 +41,10 @@ pub mod provider;
 pub mod quota;
 mod redundancy;
 pub mod remote;
+pub mod remote_identities;
 pub mod role;
 pub mod target;
 pub mod tier;
+mod unzip;
 pub mod usage;
 pub mod user;

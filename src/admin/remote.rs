@@ -16,6 +16,7 @@ use cairn_types::record::Record;
 use http::Uri;
 use serde::{Deserialize, Serialize};
 
+use crate::credentials_file;
 use crate::key::ShownSecret;
 use crate::tier::{TierKey, is_word, origin};
 
@@ -29,6 +30,9 @@ pub struct RemoteSettings {
     /// Scheme, host and port of an S3 server, such as `https://minio:9000`.
     pub endpoint: Option<String>,
     pub key: Option<TierKey>,
+    /// In place of `key`: the path of a file with keys, which each gateway and replicator reads again and again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials_file: Option<String>,
     /// The SAS URL of an Azure container, in place of `endpoint` and `key`.
     pub sas_url: Option<ShownSecret>,
     /// `BUCKET` or `BUCKET/PREFIX` with which the key is checked; empty to list the buckets.
@@ -54,7 +58,10 @@ pub struct RemoteInfo {
     pub kind: String,
     /// For Azure: the container's URL without its signature.
     pub endpoint: String,
+    /// Empty if the keys come from a file.
     pub access_key: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub credentials_file: String,
     pub bucket: String,
     pub region: String,
     pub virtual_hosted: bool,
@@ -93,7 +100,8 @@ impl Perform for AddRemote {
         let regions = by.model.replication().regions.all_now().await?;
         let is_region = name == by.model.settings().region || regions.iter().any(|region| region.name == name);
         require(!is_region, "a region has this name: choose another one")?;
-        let is_complete = settings.sas_url.is_some() || settings.endpoint.is_some() && settings.key.is_some();
+        let has_keys = settings.key.is_some() || settings.credentials_file.is_some();
+        let is_complete = settings.sas_url.is_some() || settings.endpoint.is_some() && has_keys;
         require(is_complete, "a remote needs an endpoint and a key pair, or a SAS URL")?;
         let row = match settings.sas_url {
             Some(_) => RemoteRow { kind: RemoteKind::Azure, ..RemoteRow::default() },
@@ -174,7 +182,8 @@ impl Perform for CheckRemote {
         let stored = find(by, &self.name).await?;
         let row = RemoteSettings { bucket: self.bucket, ..RemoteSettings::default() }.applied_to(&stored.row)?;
         let (context, secret) = (by.model.context(), stored_secret(by, &stored)?);
-        let probed = run(Probe { context, row: &row, secret: &secret, tries_both_styles: false }).await?;
+        let cluster = by.model.remotes().cluster();
+        let probed = run(Probe { context, cluster, row: &row, secret: &secret, tries_both_styles: false }).await?;
         Ok(describe(stored, Some(probed)))
     }
 }
@@ -231,6 +240,9 @@ async fn change(
     mut stored: StoredRemote,
     settings: RemoteSettings,
 ) -> Result<RemoteInfo, AdminError> {
+    if let Some(path) = &settings.credentials_file {
+        credentials_file::require_allowed(by, path, settings.key.is_some()).await?;
+    }
     let mut row = settings.applied_to(&stored.row)?;
     let secret = match settings.secret() {
         Some(given) => SecretKey::new(given.to_owned()),
@@ -242,7 +254,9 @@ async fn change(
     let mut probed = None;
     if has_new_place || has_other_change || settings.secret().is_some() {
         let (context, tries_both_styles) = (by.model.context(), settings.virtual_hosted.is_none());
-        let found = probed.insert(run(Probe { context, row: &row, secret: &secret, tries_both_styles }).await?);
+        let cluster = by.model.remotes().cluster();
+        let found =
+            probed.insert(run(Probe { context, cluster, row: &row, secret: &secret, tries_both_styles }).await?);
         let listing = if has_new_place && settings.listing.is_none() { found.row.listing } else { row.listing };
         row = RemoteRow { listing, ..found.row.clone() };
     }
@@ -266,7 +280,8 @@ async fn run(probe: Probe<'_>) -> Result<Probed, AdminError> {
 
 impl RemoteSettings {
     fn secret(&self) -> Option<&str> {
-        self.key.as_ref().map(|key| &key.secret_key).or(self.sas_url.as_ref()).map(ShownSecret::expose)
+        let given = self.key.as_ref().map(|key| &key.secret_key).or(self.sas_url.as_ref());
+        given.map(ShownSecret::expose).or(self.credentials_file.as_ref().map(|_| ""))
     }
 
     /// Returns `old` with these settings, if the result is valid.
@@ -281,6 +296,12 @@ impl RemoteSettings {
             requests_per_second: self.requests_per_second.unwrap_or(old.requests_per_second),
             ..old.clone()
         };
+        if let Some(path) = &self.credentials_file {
+            row.access_key.clear();
+            row.credentials_file.clone_from(path);
+        } else if self.key.is_some() {
+            row.credentials_file.clear();
+        }
         if let Some(word) = &self.listing {
             let known = LISTINGS.iter().find(|(known, _)| known == word);
             row.listing = known.ok_or_else(|| AdminError::Invalid("the listing is v2, v1 or folders".to_owned()))?.1;
@@ -288,11 +309,12 @@ impl RemoteSettings {
         if row.kind == RemoteKind::S3 {
             require(self.sas_url.is_none(), "an S3 remote takes no SAS URL")?;
             require(is_word(&row.region, "-_."), "the region must be a name such as eu-west-1")?;
-            require(!row.access_key.is_empty(), "the access key is empty")?;
+            require(!row.access_key.is_empty() || !row.credentials_file.is_empty(), "the access key is empty")?;
             row.endpoint = origin(self.endpoint.as_ref().unwrap_or(&old.endpoint))?;
         } else {
-            let has_text =
-                [&self.endpoint, &self.bucket, &self.region, &self.listing].iter().any(|text| text.is_some());
+            let has_text = [&self.endpoint, &self.bucket, &self.region, &self.listing, &self.credentials_file]
+                .iter()
+                .any(|text| text.is_some());
             require(!has_text && self.key.is_none(), "an Azure remote takes only a SAS URL and an authority")?;
             if let Some(url) = &self.sas_url {
                 row.endpoint = container_of(url.expose())?;
@@ -333,6 +355,7 @@ fn describe(stored: StoredRemote, probed: Option<Probed>) -> RemoteInfo {
         kind: if row.kind == RemoteKind::S3 { "s3" } else { "azure" }.to_owned(),
         endpoint: row.endpoint,
         access_key: row.access_key,
+        credentials_file: row.credentials_file,
         bucket: row.check_bucket,
         region: row.region,
         virtual_hosted: row.virtual_hosted,

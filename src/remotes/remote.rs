@@ -6,6 +6,7 @@ use bytes::Bytes;
 use cairn_http_client::Trust;
 use cairn_runtime::Context;
 use cairn_s3::auth::SecretKey;
+use cairn_types::ClusterId;
 use cairn_types::record::{record, record_enum};
 
 use crate::bucket::RemoteBucket;
@@ -39,6 +40,8 @@ record! {
         /// Limits for replication to this remote. 0 means unlimited.
         10 => pub bytes_per_second: u64,
         11 => pub requests_per_second: u64,
+        /// The path of a file with the keys, from format 3 on. The access key and the secret are then empty.
+        12 => pub credentials_file: String,
     }
 }
 
@@ -54,13 +57,24 @@ impl RemoteRow {
         trust(&self.authority)
     }
 
-    pub(crate) fn server(&self, context: &Context, secret: &SecretKey) -> Result<Server, String> {
-        let Self { endpoint, region, virtual_hosted, listing, authority, access_key, .. } = self.clone();
+    pub(crate) fn server(&self, context: &Context, secret: &SecretKey, sender: ClusterId) -> Result<Server, String> {
+        let Self { endpoint, region, virtual_hosted, listing, authority, access_key, credentials_file, .. } =
+            self.clone();
         let secret = SecretKey::new(secret.expose().to_owned());
         Server::new(
             context,
-            ServerSettings { endpoint, region, virtual_hosted, listing, authority, access_key, secret },
+            ServerSettings {
+                endpoint,
+                region,
+                virtual_hosted,
+                listing,
+                authority,
+                access_key,
+                secret,
+                credentials_file,
+            },
         )
+        .map(|server| server.called_by(sender))
     }
 }
 
@@ -74,8 +88,14 @@ pub struct Remote {
 }
 
 impl Remote {
-    pub(crate) fn new(context: &Context, name: String, row: RemoteRow, secret: SecretKey) -> Result<Self, RemoteError> {
-        match (row.kind == RemoteKind::S3).then(|| row.server(context, &secret)).transpose() {
+    pub(crate) fn new(
+        context: &Context,
+        name: String,
+        row: RemoteRow,
+        secret: SecretKey,
+        sender: ClusterId,
+    ) -> Result<Self, RemoteError> {
+        match (row.kind == RemoteKind::S3).then(|| row.server(context, &secret, sender)).transpose() {
             Ok(server) => Ok(Self { name, row, secret, server }),
             Err(reason) => Err(RemoteError::Unusable { name, reason }),
         }

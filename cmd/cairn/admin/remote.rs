@@ -41,12 +41,18 @@ fn bucket_argument() -> Arg {
     option("bucket", "BUCKET[/PREFIX]", "test the key with this listing, instead of the list of buckets")
 }
 
-fn setting_arguments() -> [Arg; 10] {
+pub(crate) fn setting_arguments() -> [Arg; 11] {
     [
         option("remote-endpoint", "URL", "the S3 server, such as https://minio:9000").long("endpoint"),
         flag("azure", "take the SAS URL of an Azure container, instead of an endpoint and a key pair")
             .conflicts_with_all(["remote-endpoint", "addressing"]),
         option("key-file", "FILE", "access key and secret key on two lines, or the SAS URL; - for standard input"),
+        option(
+            "credentials-file",
+            "PATH",
+            "file on the servers with temporary keys, which they read again; no key pair",
+        )
+        .conflicts_with_all(["key-file", "azure"]),
         bucket_argument(),
         option("region", "REGION", "region in the signatures, if the server does not name it"),
         option("authority", "FILE", "PEM file of the server's certificate authority; '' for those of the system"),
@@ -92,11 +98,12 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     }
 }
 
-fn settings(matches: &ArgMatches) -> Result<RemoteSettings> {
+pub(crate) fn settings(matches: &ArgMatches) -> Result<RemoteSettings> {
     let text = |name| matches.get_one::<String>(name).cloned();
     Ok(RemoteSettings {
         endpoint: text("remote-endpoint"),
         key: None,
+        credentials_file: text("credentials-file"),
         sas_url: None,
         bucket: text("bucket"),
         region: text("region"),
@@ -109,19 +116,32 @@ fn settings(matches: &ArgMatches) -> Result<RemoteSettings> {
 }
 
 fn settings_with_secret(matches: &ArgMatches) -> Result<RemoteSettings> {
-    let (file, hidden) = (file_text(matches, "key-file")?, |text| ShownSecret::new(SecretKey::new(text)));
+    if matches.contains_id("credentials-file") {
+        return settings(matches);
+    }
     if matches.get_flag("azure") {
+        let file = file_text(matches, "key-file")?;
         let url = if file.is_some() { file } else { variable("CAIRN_REMOTE_SAS_URL")? };
         let url = url.context("give the container's SAS URL with --key-file, or in CAIRN_REMOTE_SAS_URL")?;
         return Ok(RemoteSettings { sas_url: Some(hidden(url.trim().to_owned())), ..settings(matches)? });
     }
-    let GivenPair { access_key, secret_key } = match file {
-        Some(text) => pair_of(&text)?,
-        None => pair_from_environment("REMOTE")?.context(
-            "give the remote's key pair with --key-file, or in CAIRN_REMOTE_ACCESS_KEY and CAIRN_REMOTE_SECRET_KEY",
-        )?,
+    let key = given_key(matches)?.context(
+        "give the remote's key pair with --key-file, or in CAIRN_REMOTE_ACCESS_KEY and CAIRN_REMOTE_SECRET_KEY",
+    )?;
+    Ok(RemoteSettings { key: Some(key), ..settings(matches)? })
+}
+
+/// Returns the key pair in `--key-file`, or else in the environment.
+pub(crate) fn given_key(matches: &ArgMatches) -> Result<Option<TierKey>> {
+    let pair = match file_text(matches, "key-file")? {
+        Some(text) => Some(pair_of(&text)?),
+        None => pair_from_environment("REMOTE")?,
     };
-    Ok(RemoteSettings { key: Some(TierKey { access_key, secret_key: hidden(secret_key) }), ..settings(matches)? })
+    Ok(pair.map(|GivenPair { access_key, secret_key }| TierKey { access_key, secret_key: hidden(secret_key) }))
+}
+
+fn hidden(secret: String) -> ShownSecret {
+    ShownSecret::new(SecretKey::new(secret))
 }
 
 fn pair_of(text: &str) -> Result<GivenPair> {

@@ -62,8 +62,14 @@ fn location_arguments() -> [Arg; 2] {
     ]
 }
 
-fn setting_arguments() -> [Arg; 9] {
+fn setting_arguments() -> [Arg; 10] {
     [
+        option(
+            "credentials-file",
+            "PATH",
+            "file on the servers with temporary keys, which they read again; no key pair",
+        )
+        .conflicts_with("key-stdin"),
         Arg::new("key-stdin")
             .long("key-stdin")
             .action(ArgAction::SetTrue)
@@ -96,7 +102,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     let one = |tier: &TierInfo| list(std::slice::from_ref(tier)) + &lines("Warning", &tier.warnings);
     match verb {
         "add" => {
-            let settings = settings(matches, Some(key(matches)?))?;
+            let settings =
+                settings(matches, (!matches.contains_id("credentials-file")).then(|| key(matches)).transpose()?)?;
             output.print(&client.call(&AddTier { name, archive: matches.get_flag("archive"), settings })?, one)
         }
         "set" => {
@@ -167,6 +174,7 @@ fn settings(matches: &ArgMatches, key: Option<TierKey>) -> Result<TierSettings> 
     let read = |path: String| if path.is_empty() { Ok(path) } else { text_file::read(Path::new(&path)) };
     Ok(TierSettings {
         url: text("url"),
+        credentials_file: text("credentials-file"),
         bucket: text("bucket"),
         region: text("region"),
         key,

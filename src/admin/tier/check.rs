@@ -127,6 +127,8 @@ pub(super) async fn probed(by: &Administrator, row: TierRow) -> Result<TierRow, 
 /// Returns whether an object of the tier is in this cluster. Comparing addresses would miss a load balancer.
 async fn is_stored_here(by: &Administrator, row: &TierRow, object: String) -> Result<bool, AdminError> {
     let namespace = match by.key(&row.access_key).await {
+        // Temporary keys are not stored, so their namespace is unknown.
+        Err(AdminError::NotFound(_)) if !row.credentials_file.is_empty() => String::new(),
         Err(AdminError::NotFound(_)) => return Ok(false),
         key => key?.account.namespace,
     };

@@ -37,7 +37,10 @@ pub struct TierInfo {
     pub url: String,
     pub bucket: String,
     pub region: String,
+    /// Empty if the keys come from a file.
     pub access_key: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub credentials_file: String,
     pub virtual_hosted: bool,
     pub remote_class: String,
     pub archive: bool,
@@ -109,7 +112,7 @@ impl Perform for AddTier {
             keep_deleted_millis: KEEP_DELETED_DEFAULT_MILLIS,
             ..TierRow::default()
         };
-        self.settings.require_format(by).await?;
+        self.settings.require_support(by).await?;
         let row = self.settings.applied_to(defaults, by.model.tier_store())?;
         let warnings = require_fit_bucket(by, &row).await?;
         let row = probed(by, row).await?;
@@ -168,7 +171,7 @@ impl Perform for SetTier {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TierInfo, AdminError> {
         let mut edit = Edit::begin(by, &self.name).await?;
-        self.settings.require_format(by).await?;
+        self.settings.require_support(by).await?;
         let mut row = self.settings.applied_to(edit.row.clone(), by.model.tier_store())?;
         row.state = self.open.map_or(row.state, |open| if open { TierState::Open } else { TierState::Closed });
         let is_same_address = row.has_address_of(&edit.row);
@@ -360,6 +363,7 @@ async fn describe(by: &Administrator, row: TierRow) -> Result<TierInfo, AdminErr
         bucket: row.bucket,
         region: row.region,
         access_key: row.access_key,
+        credentials_file: row.credentials_file,
         virtual_hosted: row.virtual_hosted,
         remote_class: row.remote_class,
         archive: row.archive,

@@ -10,6 +10,7 @@ use cairn_types::record::Record;
 use http::Uri;
 use serde::{Deserialize, Serialize};
 
+use crate::credentials_file;
 use crate::key::ShownSecret;
 
 /// Settings that are left out keep their values.
@@ -22,6 +23,9 @@ pub struct TierSettings {
     /// The region in the signatures. A server that names another region is obeyed.
     pub region: Option<String>,
     pub key: Option<TierKey>,
+    /// In place of `key`: the path of a file with keys, which each gateway and replicator reads again and again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials_file: Option<String>,
     /// The certificate authorities of the server as PEM; empty for those of the system.
     pub authority: Option<String>,
     /// Whether requests name the bucket in the host instead of the path.
@@ -49,8 +53,11 @@ pub struct TierKey {
 }
 
 impl TierSettings {
-    /// Fails if the cluster cannot store these settings yet.
-    pub(super) async fn require_format(&self, by: &Administrator) -> Result<(), AdminError> {
+    /// Fails if the cluster cannot store these settings yet, or if it may not read their credentials file.
+    pub(super) async fn require_support(&self, by: &Administrator) -> Result<(), AdminError> {
+        if let Some(path) = &self.credentials_file {
+            credentials_file::require_allowed(by, path, self.key.is_some()).await?;
+        }
         if self.scrub_bytes_per_day.is_none() && self.scrub_interval_seconds.is_none() {
             return Ok(());
         }
@@ -78,6 +85,12 @@ impl TierSettings {
         if let Some(key) = self.key {
             row.access_key = key.access_key;
             row.wrapped_secret = store.wrap_secret(&row, key.secret_key.expose());
+            row.credentials_file.clear();
+        }
+        if let Some(path) = self.credentials_file {
+            row.access_key.clear();
+            row.wrapped_secret = store.wrap_secret(&row, "");
+            row.credentials_file = path;
         }
         fault(&row).map_or(Ok(row), |fault| Err(AdminError::Refused(fault.to_owned())))
     }
@@ -95,7 +108,7 @@ fn fault(row: &TierRow) -> Option<&'static str> {
         (is_word(&row.name, "-_"), "the name of a tier has 1 to 63 letters, digits, '-' and '_'"),
         (is_word(&row.bucket, "-_."), "the bucket must be a name alone, such as cold-data"),
         (is_word(&row.region, "-_."), "the region must be a name such as eu-west-1"),
-        (!row.access_key.is_empty(), "a tier needs an access key and a secret key"),
+        (!row.access_key.is_empty() || !row.credentials_file.is_empty(), "a tier needs an access key and a secret key"),
         (
             row.authority.is_empty() || row.endpoint.starts_with("https://"),
             "an authority needs an https:// URL; --authority '' removes it",

@@ -45,6 +45,8 @@ record! {
         16 => pub scrub_budget: Option<u64>,
         /// Shortest time between the beginnings of two rounds of the scrub. Absent for the default.
         17 => pub scrub_interval_millis: Option<u64>,
+        /// The path of a file with the keys. The access key and the secret are then empty.
+        18 => pub credentials_file: String,
     }
 }
 
@@ -52,7 +54,9 @@ impl TierRow {
     /// Returns whether both rows surely name the same bucket. With another access key, a name can mean the bucket of
     /// another account.
     pub fn has_location_of(&self, other: &Self) -> bool {
-        self.has_address_of(other) && self.access_key == other.access_key
+        self.has_address_of(other)
+            && self.access_key == other.access_key
+            && self.credentials_file == other.credentials_file
     }
 
     /// Returns whether both rows ask the same server for the same name.
