@@ -37,10 +37,10 @@ impl Serve for ListObjectVersions {
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
-        let objects = exchange.gateway.objects();
         let query = listing::request(&self.scope, position(&self), self.max_keys);
-        let page = retry_on_change!(bucket, |view| objects.list_versions(&view, query.clone()))?;
+        let page = retry_on_change!(bucket, bucket.list_versions(query.clone()))?;
         let mut is_truncated = page.next.is_some();
+        let passed = page.next.as_ref().and_then(listing::page_start);
         let owners = Owners::of(exchange, page.entries.iter().map(|version| &version.owner).collect()).await;
         // Another store's id tells no position once its version is deleted. So the marker spells the order instead.
         let foreign_orders: Vec<_> =
@@ -58,7 +58,7 @@ impl Serve for ListObjectVersions {
         }
         let versions = entries.iter().filter(|entry| matches!(entry, VersionListEntry::Version(_))).count();
         let next_id = versions.checked_sub(1).and_then(|last| foreign_orders[last]).map(VersionId::Ordered);
-        Ok(ListObjectVersionsOutput { request: self, entries, is_truncated, next_id }.into())
+        Ok(ListObjectVersionsOutput { request: self, entries, is_truncated, next_id, passed }.into())
     }
 }
 

@@ -50,26 +50,52 @@ impl Deletion {
         self.request.conditions != DeleteConditions::default()
     }
 
-    async fn prepare(&self, bucket: &AuthorisedBucket) -> Result<(), CallFailure> {
+    /// Returns the id that the version has here, if that is another one.
+    async fn prepare(&self, bucket: &AuthorisedBucket) -> Result<Option<VersionId>, CallFailure> {
         let DeleteRequest { key, conditions, .. } = &self.request;
         if self.is_conditional() {
             let if_missing = if conditions.etag.is_some() { IfMissing::Fails } else { IfMissing::Proceeds };
             bucket.prepare_change(key, self.version_id.as_ref(), if_missing).await?;
         }
-        match &self.version_id {
-            Some(id) => bucket.prepare_removal(key, id).await,
-            None => Ok(()),
+        let Some(id) = &self.version_id else { return Ok(None) };
+        bucket.prepare_removal(key, id).await?;
+        let renamed = bucket.renamed_copy(key, id).await?;
+        if let Some(id) = &renamed {
+            bucket.prepare_removal(key, id).await?;
         }
+        Ok(renamed)
+    }
+
+    /// Deletes the hidden copies of a key whose last listed version, `id`, a client has deleted.
+    async fn erase_hidden(
+        &self,
+        bucket: &mut AuthorisedBucket,
+        id: &VersionId,
+        removed: bool,
+    ) -> Result<(), CallFailure> {
+        for hidden in bucket.hidden_remains(&self.request.key, id, removed).await? {
+            let (view, request) = self.request(bucket).await?;
+            let target = VersionSelector::from(Some(hidden));
+            let request = DeleteRequest { target, conditions: DeleteConditions::default(), ..request };
+            bucket.objects().delete(&view, request).await?;
+        }
+        Ok(())
     }
 
     /// Deletes the key or version with a call of its own.
     pub(crate) async fn run(&self, bucket: &mut AuthorisedBucket) -> Result<Deleted, S3Error> {
-        retry_on_change!(bucket, async {
-            let (view, request) = self.request(bucket).await?;
-            if self.needs_source(bucket) {
-                self.prepare(bucket).await?;
+        let deleted = retry_on_change!(bucket, async {
+            let (view, mut request) = self.request(bucket).await?;
+            if self.needs_source(bucket)
+                && let Some(renamed) = self.prepare(bucket).await?
+            {
+                request.target = VersionSelector::from(Some(renamed));
             }
             bucket.objects().delete(&view, request).await.map_err(CallFailure::from)
-        })
+        })?;
+        if let Some(id) = self.version_id.as_ref().filter(|_| bucket.is_migrating()) {
+            retry_on_change!(bucket, Box::pin(self.erase_hidden(bucket, id, deleted.version.is_some())))?;
+        }
+        Ok(deleted)
     }
 }

@@ -13,7 +13,7 @@ use cairn_types::ObjectKey;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::merge::{Shown, Sides, merge, source_prefix};
-use super::{Overlay, ThroughError, Urgency};
+use super::{Asker, Overlay, ThroughError, Urgency};
 use crate::limits::{LISTING_LOOKUPS_AT_ONCE, LISTING_PAGES_MAX, LISTING_TIME_MAX};
 use crate::listed_as;
 use crate::progress::Covered;
@@ -26,11 +26,7 @@ impl Overlay {
         let relative = request.prefix.get(self.migration.prefix.len()..).unwrap_or_default();
         let is_covered = covered.as_ref().is_some_and(|covered| covered.prefix(relative));
         let has_copies = request.max > 0 && source_prefix(&self.migration, &request.prefix).is_some();
-        // After a complete pass, the listing lacks only recent changes, like that of every restored bucket.
-        let is_local = !has_copies
-            || is_covered
-            || !self.reads_source()
-            || self.migration.is_suspended() && self.control().await?.complete_pass > 0;
+        let is_local = !has_copies || is_covered || !self.reads_source() || self.lists_as_restored().await?;
         if is_local && !(has_copies && self.may_hide_copies().await) {
             return Ok(self.objects().list_objects(&self.bucket.view(), request).await?);
         }
@@ -39,6 +35,12 @@ impl Overlay {
             merge(&sides, request).await.inspect_err(|error| self.log_failure(error))?;
         let objects = stream::iter(entries).map(|(key, shown)| self.listed_object(key, shown));
         Ok(ListPage { entries: objects.buffered(LISTING_LOOKUPS_AT_ONCE).try_collect().await?, prefixes, next })
+    }
+
+    /// Returns whether a suspended migration lists its copies. After a complete pass, they lack only recent changes, as
+    /// in every restored bucket. Another Cairn would take those changes for deletes.
+    pub(super) async fn lists_as_restored(&self) -> Result<bool, ObjectError> {
+        Ok(self.asker == Asker::Client && self.migration.is_suspended() && self.control().await?.complete_pass > 0)
     }
 
     async fn listed_object(&self, key: ObjectKey, shown: Shown) -> Result<ListedObject, ObjectError> {

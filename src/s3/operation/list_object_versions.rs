@@ -89,6 +89,8 @@ pub struct ListObjectVersionsOutput {
     pub is_truncated: bool,
     /// Takes the place of the last entry's id in `NextVersionIdMarker`.
     pub next_id: Option<VersionId>,
+    /// The last name that the listing has passed over. Gives `NextKeyMarker` to a truncated page without entries.
+    pub passed: Option<PageStart>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -157,7 +159,11 @@ impl ListObjectVersionsOutput {
             Some(VersionListEntry::CommonPrefix(prefix)) => {
                 xml.key("NextKeyMarker", prefix, encoding).empty_in_oss("NextVersionIdMarker");
             }
-            None => {}
+            None => {
+                if let Some(passed) = &self.passed {
+                    xml.key("NextKeyMarker", passed.as_str(), encoding).empty_in_oss("NextVersionIdMarker");
+                }
+            }
         }
     }
 }
@@ -194,7 +200,7 @@ mod tests {
     use cairn_types::{UnixMillis, VersionId};
     use http::Method;
 
-    use super::{ListObjectVersionsOutput, VersionEntry, VersionListEntry};
+    use super::{ListObjectVersionsOutput, PageStart, VersionEntry, VersionListEntry};
     use crate::operation::Operation;
     use crate::operation::testing::{ENTRY, OWNER, request};
     use crate::response::list_entries::example;
@@ -213,7 +219,13 @@ mod tests {
         };
         let version = VersionEntry::Object { version_id: VersionId::Null, is_latest: false, object: example("k") };
         let entries = vec![VersionListEntry::Version(marker), VersionListEntry::Version(version)];
-        let output = ListObjectVersionsOutput { request: request.clone(), entries, is_truncated: true, next_id: None };
+        let output = ListObjectVersionsOutput {
+            request: request.clone(),
+            entries,
+            is_truncated: true,
+            next_id: None,
+            passed: None,
+        };
         assert_eq!(
             output.into_response().bare(),
             format!(
@@ -228,7 +240,10 @@ mod tests {
             )
         );
         let prefixes = vec![VersionListEntry::CommonPrefix("p/".into())];
-        let output = ListObjectVersionsOutput { request, entries: prefixes, is_truncated: true, next_id: None };
+        let passed = Some(PageStart::AfterKey("z".into()));
+        let output = ListObjectVersionsOutput { request, entries: prefixes, is_truncated: true, next_id: None, passed };
+        let empty = ListObjectVersionsOutput { entries: Vec::new(), ..output.clone() }.into_response().bare();
+        assert!(empty.contains("<NextKeyMarker>z</NextKeyMarker><MaxKeys>"));
         let page = output.into_response().bare();
         assert!(page.contains("<NextKeyMarker>p/</NextKeyMarker><MaxKeys>"));
         assert!(page.ends_with("<CommonPrefixes><Prefix>p/</Prefix></CommonPrefixes></ListVersionsResult>"));

@@ -16,9 +16,20 @@ Contents = dict[str, list[dict]]
 """The versions of each key, newest first."""
 
 
+def stored_only(store: Deployment, value: str = "true") -> BaseClient:
+    """Returns a client whose ListObjectVersions never asks a source. Unless `value` is `visible`, it shows hidden
+    copies too."""
+    s3 = store.s3()
+    s3.meta.events.register(
+        "before-call.s3.ListObjectVersions", lambda params, **_: params["headers"].update({"cairn-stored-only": value})
+    )
+    return s3
+
+
 def listed_versions(store: Deployment, bucket: str, prefix: str = "") -> Contents:
-    """Returns the facts that a listing shows. The keys come without the prefix."""
-    s3, kinds, contents = store.s3(), [], defaultdict(list)
+    """Returns the facts that a listing shows. The keys come without the prefix. A migrating bucket shows only the
+    versions that have arrived, so that a comparison with its source proves a copy."""
+    s3, kinds, contents = stored_only(store, "visible"), [], defaultdict(list)
 
     # boto3 puts versions and delete markers into two lists. Only the XML shows their order.
     def note_order(response_dict: dict, **_: object) -> None:

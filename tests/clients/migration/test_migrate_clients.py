@@ -80,7 +80,14 @@ class Folder:
         return [name.removeprefix(self.prefix) for name in names]
 
     def arrived(self):
-        return self.names("list_object_versions")
+        def stored_only(params, **_):
+            params["headers"]["cairn-stored-only"] = "true"
+
+        self.s3.meta.events.register("before-call.s3.ListObjectVersions", stored_only)
+        try:
+            return self.names("list_object_versions")
+        finally:
+            self.s3.meta.events.unregister("before-call.s3.ListObjectVersions", stored_only)
 
     def set_policy(self, *statements):
         common = {"Principal": "*", "Resource": f"arn:aws:s3:::{self.bucket}/{self.prefix}*"}
@@ -390,7 +397,9 @@ def test_a_delete_by_id_uncovers_no_version_that_the_source_has_deleted(old, new
     new.get("a", VersionId=first)
     old.delete_object("a", VersionId=undone)
     new.delete_object("a", VersionId=first)
-    assert (new.get("a"), new.arrived()) == (b"2", ["a"])
+    assert (new.get("a"), new.names("list_object_versions")) == (b"2", ["a"])
+    with refused(404, "NoSuchVersion"):
+        new.get("a", VersionId=undone)
 
 
 @VERSIONED
@@ -443,10 +452,9 @@ def test_an_emptied_source_costs_no_more_copies_than_a_pass_may_remove(migrate, 
         create(keys[-1])
     migration.command("resume")
     migration.wait_for(problem=lambda problem: "--allow-removals" in (problem or ""))
-    with refused(503, "ServiceUnavailable"):
+    with refused(412, "PreconditionFailed"):
         create(keys[-1])
-    with refused(404, "NoSuchKey"):
-        new.get(keys[-1])
+    assert new.get(keys[-1]) == b"old"
     assert new.arrived() == keys
 
 

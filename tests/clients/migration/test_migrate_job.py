@@ -10,7 +10,7 @@ import pytest
 
 from harness import manual
 from harness.accounts import admin_cli, random_name
-from harness.bucket_comparison import contents_of, differences, listed_versions
+from harness.bucket_comparison import contents_of, differences, listed_versions, stored_only
 from harness.fault_proxy import about, download_of, is_download, is_listing, is_write
 from harness.foreign_stores import new_bucket
 from harness.lifecycle import PAST, entries_of, keys_of, rule, set_rules, walk
@@ -33,7 +33,7 @@ def filled(store, keys, bucket=None, body=b"body"):
 
 def arrived(store, bucket):
     """Returns the keys that have a version in Cairn. This listing never asks the source."""
-    return [entry["Key"] for entry in entries_of(store.s3(), bucket)]
+    return [entry["Key"] for entry in entries_of(stored_only(store), bucket)]
 
 
 def failed_buckets(store):
@@ -257,7 +257,8 @@ def test_many_removals_wait_for_the_operator_while_copies_go_on(migrate, cairn, 
     wait_until(lambda: 'cairn_job_failed_buckets{name="migrate"} 1' in metrics(cairn.admin), "the metric shows it")
 
     migration.command("resume", "--allow-removals")
-    assert migration.wait()["removed_versions"] == 101
+    assert (migration.wait()["hidden"]["keys"], arrived(cairn, bucket)) == (101, [*keys, "new"])
+    assert migration.finish()["removed_versions"] == 101
     assert arrived(cairn, bucket) == [*keys[:2], "new"]
 
 
