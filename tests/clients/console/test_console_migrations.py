@@ -4,6 +4,7 @@ from playwright.sync_api import expect
 
 from harness.accounts import new_account, random_name
 from harness.console import AWKWARD_TEXTS
+from harness.foreign_stores import new_bucket
 
 
 def fact(card, name):
@@ -74,3 +75,29 @@ def test_each_migration_looks_clear_with_its_progress_and_failures(visit, cairn)
         expect(scans).to_contain_text(text)
     expect(console.page.get_by_role("main").get_by_role("heading", level=2)).to_have_text(["scans", "photos", "Ended"])
     console.examine("migrations")
+
+
+def test_hidden_copies_a_hold_and_the_reservations_of_a_proof_are_shown(visit, cairn, migrate, minio):
+    bucket = new_bucket(minio)
+    for number in range(20):
+        minio.s3().put_object(Bucket=bucket, Key=f"{number:02}", Body=bytes(1024))
+    (migration := migrate.start(minio, bucket)).wait()
+    minio.s3().delete_object(Bucket=bucket, Key="00")
+    migration.wait()
+    migration.command("verify")
+    console = visit(cairn, "migrations")
+    card = console.card(bucket)
+    gone = fact(card, "Gone from the source")
+    expect(gone).to_have_text("1 version of 1 key, 1.0 KiB. They are hidden until the finish.")
+    expect(fact(card, "Proof")).to_have_text("equal, with reservations")
+    expect(card).to_contain_text("MinIO lists no key such as a/b")
+    minio.mc("rm", "--recursive", "--force", f"old/{bucket}")
+    assert migration.failing("status", "--wait")["state"] == "held"
+    expect(gone).to_contain_text("20 versions of 20 keys, 20")
+    expect(gone).to_contain_text("Clients still see them")
+    expect(card).to_contain_text("--keep-hidden")
+    console.examine("migrations-held")
+    migration.finish("--keep-hidden")
+    expect(console.card("Ended")).to_contain_text(f"{bucket}: The source no longer had 20 versions of 20 keys")
+    expect(console.card("Ended")).to_contain_text("kept them as ordinary objects")
+    expect(console.card("Ended")).to_contain_text("MinIO lists no key such as a/b")

@@ -18,7 +18,10 @@ import { sentence } from "../cluster/runbooks.js";
  *   total_bytes: number | null, versions_per_second: number, bytes_per_second: number, seconds_left: number | null,
  *   set_aside: number, conflicts: number, failures: {key: string, kind: string, reason: string}[],
  *   bytes_per_second_limit: number | null, requests_per_second_limit: number | null,
- *   proof: {equal: boolean} | null, proof_is_outdated: boolean}} Migration
+ *   hidden?: Copies, needs_hidden_choice?: boolean, proof: Proof | null, proof_is_outdated: boolean}} Migration
+ * @typedef {{keys: number, versions: number, bytes: number}} Copies
+ * @typedef {{equal: boolean, accepted?: number, kept?: {count: number} | null, reservations?: {text: string}[],
+ *   hidden?: Copies & {fate: string, freed_versions: number}}} Proof
  */
 
 /** @type {Record<string, [import("../../ui/notice.js").Tone, string]>} the tone and the meaning of each state */
@@ -29,7 +32,7 @@ const STATES = {
   paused: ["warning", "No pass runs until the migration is resumed"],
   suspended: ["bad", "The metadata was restored. Resume or cancel the migration with `cairn migrate`"],
   stopped: ["bad", "Remove the cause, then resume the migration"],
-  held: ["bad", "Passes still copy, but remove nothing until you decide"],
+  held: ["bad", "The source has lost many keys. Passes still copy, and clients see all copies until you decide"],
   finishing: ["info", "The last pass runs"],
   verifying: ["info", "Both sides are being compared"],
   detaching: ["info", "The bucket is being detached from its source"],
@@ -55,12 +58,19 @@ export function migrationsPage() {
  * @param {() => unknown} refresh
  */
 function sections(migrations, refresh) {
-  const text = sentence("`cairn migrate start` moves data in from S3, Azure, a folder or a list of URLs");
+  const text = sentence(
+    "`cairn migrate from URL` moves a whole S3 server in. `cairn migrate start` also takes Azure, a folder or URLs",
+  );
   if (migrations.length === 0) return empty({ icon: "download", title: "No bucket is being migrated", text });
   const ended = migrations.filter(({ state }) => state === "finished" || state === "cancelled");
-  const isCalm = (/** @type {Migration} */ one) => Number(!one.problem && one.set_aside + one.conflicts === 0);
+  const isCalm = (/** @type {Migration} */ one) => Number(!one.problem && !hasFindings(one));
   const open = migrations.filter((one) => !ended.includes(one)).sort((one, other) => isCalm(one) - isCalm(other));
   return [open.map((migration) => migrationCard(migration, refresh)), ended.length > 0 && endedCard(ended)];
+}
+
+/** @param {Migration} migration */
+function hasFindings({ set_aside, conflicts, needs_hidden_choice }) {
+  return set_aside + conflicts > 0 || needs_hidden_choice;
 }
 
 /**
@@ -70,15 +80,48 @@ function sections(migrations, refresh) {
 function migrationCard(migration, refresh) {
   const { bucket, state, problem } = migration;
   const [tone, meaning] = STATES[state] ?? [];
-  const isClouded = tone === "good" && (problem || migration.failures.length > 0);
+  const isClouded = tone === "good" && (problem || hasFindings(migration));
   const actions = [badge(state, isClouded ? "warning" : tone), switchButton(migration, refresh)];
   return card(
     { title: placeOf(migration), text: meaning && sentence(meaning.replace("BUCKET", bucket)), actions },
     problem && notice(tone === "bad" ? "bad" : "warning", h("p", {}, sentence(problem))),
+    choiceNotice(migration),
     progressBar(migration),
     h("div", { class: "columns" }, progressFacts(migration), generalFacts(migration)),
     failureList(migration),
+    reservationList([migration]),
   );
+}
+
+/** @param {Migration} migration */
+function choiceNotice({ bucket, state, needs_hidden_choice }) {
+  // The problem of a held migration names the choices already.
+  if (!needs_hidden_choice || state === "held") return null;
+  const text = `The last finish has met more hidden copies than it may free. Repeat \`cairn migrate finish ${bucket}\``;
+  return notice("warning", h("p", {}, sentence(text)));
+}
+
+/** @param {Copies} copies */
+function copiesOf({ keys, versions, bytes }) {
+  return `${count(versions, "version")} of ${count(keys, "key")}, ${size(bytes)}`;
+}
+
+/**
+ * Shows each reservation of the proofs once. Among several migrations, it names the buckets.
+ * @param {Migration[]} migrations
+ */
+function reservationList(migrations) {
+  /** @type {Map<string, string[]>} */
+  const buckets = new Map();
+  for (const { bucket, proof } of migrations) {
+    for (const { text } of proof?.reservations ?? []) buckets.set(text, [...(buckets.get(text) ?? []), bucket]);
+  }
+  if (buckets.size === 0) return null;
+  const lines = [...buckets].map(([text, names]) => {
+    const whose = names.length === migrations.length ? "All buckets" : names.join(", ");
+    return h("p", {}, migrations.length > 1 && h("strong", {}, `${whose}: `), sentence(text));
+  });
+  return [h("h3", {}, "Reservations of the proof"), lines];
 }
 
 /** @param {Migration} migration */
@@ -114,7 +157,8 @@ function progressBar({ done_versions, done_bytes, total_versions, total_bytes })
 
 /** @param {Migration} migration */
 function progressFacts(migration) {
-  const { total_versions, total_bytes, state, seconds_left } = migration;
+  const { total_versions, total_bytes, state, seconds_left, hidden } = migration;
+  const sight = state === "held" ? "Clients still see them" : "They are hidden until the finish";
   const isDue = seconds_left !== null || ["copying", "finishing", "verifying"].includes(state);
   // A later pass begins at 0, although the copies are there.
   const [versions, data] = migration.last_pass_ended ? ["Versions compared", "Data compared"] : ["Versions", "Data"];
@@ -124,6 +168,7 @@ function progressFacts(migration) {
     ["Rate", `${count(Math.round(migration.versions_per_second), "version")}/s, ${size(migration.bytes_per_second)}/s`],
     isDue && ["Time left", duration(seconds_left)],
     ["Copied in all", copiedOf(migration)],
+    hidden !== undefined && hidden.versions > 0 && ["Gone from the source", `${copiesOf(hidden)}. ${sight}.`],
   ]);
 }
 
@@ -167,7 +212,24 @@ function endedCard(migrations) {
     { title: "Ended", kind: "short", cell: ({ ended }) => time(ended) },
     { title: "Copied", kind: "number", cell: copiedOf },
   ]);
-  return card({ title: "Ended" }, list);
+  return card({ title: "Ended" }, list, migrations.map(hiddenFate), reservationList(migrations));
+}
+
+/**
+ * Tells what `finish` has done with the hidden copies.
+ * @param {Migration} migration
+ */
+function hiddenFate({ bucket, proof }) {
+  const hidden = proof?.hidden;
+  if (!hidden?.versions || hidden.fate === "hidden") return null;
+  const fate =
+    hidden.fate === "kept" ? "kept them as ordinary objects" : `freed ${count(hidden.freed_versions, "version")}`;
+  return h(
+    "p",
+    {},
+    h("strong", {}, `${bucket}: `),
+    `The source no longer had ${copiesOf(hidden)}. The finish ${fate}.`,
+  );
 }
 
 /** @param {Migration} migration */
@@ -181,8 +243,13 @@ function copiedOf({ copied_versions, copied_bytes }) {
 }
 
 /** @param {Migration} migration */
-function proofOf({ proof, proof_is_outdated }) {
+function proofOf({ state, proof, proof_is_outdated }) {
   if (!proof) return "none";
   if (proof_is_outdated) return badge("outdated", "warning");
-  return proof.equal ? badge("equal", "good") : badge("not equal", "bad");
+  if (!proof.equal && proof.accepted) {
+    return badge(`not equal, ${count(proof.accepted, "finding")} accepted`, state === "finished" ? "warning" : "bad");
+  }
+  if (!proof.equal) return badge("not equal", "bad");
+  if (proof.kept) return badge(`${count(proof.kept.count, "key")} not restored`, "warning");
+  return proof.reservations?.length ? badge("equal, with reservations", "warning") : badge("equal", "good");
 }
