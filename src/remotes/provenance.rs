@@ -145,7 +145,8 @@ fn key_digest(key: &[u8], size: u64) -> String {
 
 fn strip(user: &mut Vec<(String, Bytes)>) {
     user.retain(|(name, _)| {
-        ![OPAQUE, KEY_DIGEST, SYMLINK_TARGET, LEFT_OUT_METADATA].contains(&name.as_str()) && !NAMES.contains(&name.as_str())
+        ![OPAQUE, KEY_DIGEST, SYMLINK_TARGET, LEFT_OUT_METADATA].contains(&name.as_str())
+            && !NAMES.contains(&name.as_str())
     });
 }
 

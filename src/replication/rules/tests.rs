@@ -254,6 +254,7 @@ fn the_golden_document_is_read_and_written() {
     let destination = BucketAddress { cluster: ClusterId([7; 16]), namespace: "team".to_owned(), ..address("other") };
     let mut rules = Rules { paused: [destination.clone()].into(), ..Rules::default() };
     let new = NewRule {
+        markers: false,
         destination,
         region: Some("west".to_owned()),
         existing: true,
