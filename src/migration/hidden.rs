@@ -28,7 +28,7 @@ pub enum HiddenChoice {
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Default, Debug)]
 #[serde(rename_all = "kebab-case")]
 pub enum HiddenFate {
-    /// The migration goes on.
+    /// The migration goes on, or there are no such copies.
     #[default]
     Hidden,
     Freed,

@@ -281,6 +281,7 @@ impl Progress {
         let next = match fate.filter(|_| may_detach) {
             None => Stage::Idle,
             Some(HiddenFate::Freed) if summary.hidden.versions > 0 => Stage::Removing,
+            Some(_) if summary.hidden.keys == 0 => Stage::Detaching,
             Some(fate) => {
                 summary.hidden.fate = fate;
                 Stage::Detaching

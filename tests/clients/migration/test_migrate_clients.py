@@ -656,11 +656,14 @@ def test_buckets_that_name_each_other_do_not_loop(server, commands, proxy_to):
     admin_cli(server).call("origin", "set", third.bucket, f"{itself.endpoint}/{third.bucket}/")
     with asking(itself, "HEAD"), refused(404, "NoSuchKey"):
         third.get("a")
-    for old, new in ((first, second), (second, first)):
-        commands.start(itself, old.bucket, to=new.bucket).command("pause")
+    commands.start(itself, first.bucket, to=second.bucket).command("pause")
+    circle = commands.refusal("start", f"{commands.remote(itself)}/{second.bucket}", first.bucket)
+    assert "a migrating bucket of this cluster" in circle
+    commands.start(itself, new_bucket(server), to=first.bucket).command("pause")
+    itself.requests.clear()
     with refused(503, "ServiceUnavailable"):
-        first.names()
-    assert {request.bucket for request in itself.seen(lambda request: request.status == 503)} == {second.bucket}
+        second.names()
+    assert {(request.bucket, request.status) for request in itself.requests} == {(first.bucket, 421)}
 
 
 def test_an_origin_serves_only_reads_of_missing_keys(server, proxy_to, tmp_path):

@@ -87,7 +87,8 @@ def test_a_resumed_migration_removes_no_copy_unasked(revived, own_cairn, minio):
     assert arrived(own_cairn, bucket) == [*KEYS, "late"]
 
     revived.command("resume", "--allow-removals")
-    revived.wait_for(state="following", removed_versions=len(KEYS))
+    assert (revived.wait()["state"], arrived(own_cairn, bucket)) == ("following", [*KEYS, "late"])
+    assert revived.finish()["removed_versions"] == len(KEYS)
     assert arrived(own_cairn, bucket) == ["late"]
 
 

@@ -67,7 +67,8 @@ def test_versions_with_equal_times_keep_their_order_through_deletes(migrate, cai
     old.delete_object(Bucket=bucket, Key="a")
     old.put_object(Bucket=bucket, Key="a")
     migration.wait()
-    migration.wait_for(removed_versions=3)
+    migration.wait_for(hidden=lambda hidden: hidden["versions"] == 3)
+    assert migration.finish()["removed_versions"] == 3
     assert ids_of(cairn, bucket) == ids_of(minio, bucket)
     assert {one["time"] for one in listed_versions(cairn, bucket)["a"]} == {datetime(2020, 2, 2, 2, 2, 2, tzinfo=UTC)}
 
@@ -88,11 +89,10 @@ def test_copies_follow_overwrites_and_deletes_but_not_a_listing_that_hides_a_key
         old.put_object(Bucket=bucket, Key="in/metadata", Body=b"1", Metadata={"new": "value"})
         old.delete_object(Bucket=bucket, Key="in/deleted")
         migration.wait()
-        migration.wait_for(removed_versions=1)
-        migration.wait()
-        assert list(ids_of(cairn, bucket)) == ["new/changed", "new/hidden", "new/metadata"]
+        assert migration.wait()["removed_versions"] == 0
+        assert cairn.s3().get_object(Bucket=bucket, Key="new/hidden")["Body"].read() == b"1"
     assert "HEAD" in [one.method for one in proxy.seen(about("in/deleted"))]
-    migration.finish()
+    assert migration.finish()["removed_versions"] == 1
     assert migration.differences() == []
 
 
