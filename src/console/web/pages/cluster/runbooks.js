@@ -233,13 +233,13 @@ export const RUNBOOKS = {
   migration_held: {
     title: "A migration waits for a decision",
     short: "Migration held",
-    manual: "migrate.md#When a migration meets trouble",
+    manual: "migrate-trouble.md#When a migration needs you",
     steps: ["Open the page Migrations, and check why the migration is held."],
   },
   migration_failing: {
     title: "A migration fails",
     short: "Migration fails",
-    manual: "migrate.md#When a migration meets trouble",
+    manual: "migrate-trouble.md#When a migration needs you",
     steps: ["Open the page Migrations, and mend the cause of the error."],
   },
   events_late: {
