@@ -11,8 +11,9 @@ use clap::{Arg, ArgMatches, Command};
 use crate::admin::arguments::{api_command, required};
 use crate::admin::signed_client::SignedClient;
 
-const HOW_TO_FIND: &str = r#"MinIO serves the key a/b, but lists it only while there is no key a. To find such keys, run this command in the
-bucket's folder on one drive of each erasure set, and put all output into FILE. It only reads names:
+const HOW_TO_FIND: &str = r#"MinIO serves the key a/b, but lists it only while there is no key a.
+To find such keys, run this command in the bucket's folder on one drive of each erasure set.
+It only reads names. Put all its output into FILE:
 
   find . -name xl.meta | sed 's|^\./||; s|xl\.meta$||' | LC_ALL=C sort |
     awk 'top != "" && index($0, top) == 1 { sub("/$", ""); print; next } { top = $0 }'"#;

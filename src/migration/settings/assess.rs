@@ -108,7 +108,7 @@ impl Assessment {
         Ok(all)
     }
 
-    /// Returns the rules that the migration has read last. After `finish` they are the bucket's, unless they have changed.
+    /// Returns the rules as last read. After `finish` they are the bucket's own, unless the operator has changed them.
     fn copied_lifecycle(&self) -> Option<&Bytes> {
         if !self.earlier.is_finished {
             return self.earlier.waiting_lifecycle.as_ref();

@@ -367,6 +367,9 @@ class Connection(BaseHTTPRequestHandler):
         bucket, _, key = path.partition("/")
         if host.endswith(suffix := f".{proxy.domain}"):
             bucket, key = host.removesuffix(suffix), path
+        if path.startswith("minio/admin/v3/"):
+            # A migration asks there for the identity, the count and the quota of its source. The path names no object.
+            key = ""
         proxy.requests.append(request := Request(self.command, target, headers, self.read_body(), bucket, key))
         answer = proxy.answer(request)
         request.status = answer.status

@@ -180,7 +180,7 @@ def test_a_late_count_that_is_higher_is_a_reservation(migrate, minio, proxy):
     bucket = new_bucket(minio)
     fill(minio, bucket, "a")
     usage = json.dumps({"lastUpdate": "2026-01-01T00:00:00Z", "bucketsUsageInfo": {bucket: {"objectsCount": 3}}})
-    proxy.intercept(lambda *_: Answer(200, {}, usage.encode()), lambda request: "datausageinfo" in request.key)
+    proxy.intercept(lambda *_: Answer(200, {}, usage.encode()), lambda request: "datausageinfo" in request.target)
     proof = migrate.start(proxy, bucket).finish()["proof"]
     assert "has 3 keys by MinIO's scanner, but lists 1" in reservations(proof)["object-count"]
 
@@ -260,7 +260,8 @@ def test_copied_rules_count_by_tag_and_an_accepted_expiry_stays_a_reservation(mi
     fill(minio, bucket, "final")
     rule = (
         "<LifecycleConfiguration><Rule><ID>temp</ID><Status>Enabled</Status><Filter><Tag><Key>state</Key><Value>temp"
-        "</Value></Tag></Filter><Expiration><Date>2021-01-01T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>"
+        "</Value></Tag></Filter><Expiration><Date>2021-01-01T00:00:00Z</Date></Expiration></Rule>"
+        "</LifecycleConfiguration>"
     )
     proxy.intercept(lambda *_: Answer(200, {}, rule.encode()), asks_for("lifecycle"))
     migration = migrate.start(proxy, bucket)
@@ -310,7 +311,7 @@ def test_a_quota_that_was_set_in_cairn_stays_and_an_unreadable_one_gets_a_note(m
     AdminCli(cairn).text("quota", "set", "--bucket", own, "--bytes", "5MiB")
     assert results(migrate.start(proxy, own).finish()["proof"]) == {"quota": "set-in-cairn"}
     cairn.s3().put_object(Bucket=own, Key="large", Body=bytes(2 << 20))
-    proxy.refuse(403, "AccessDenied", lambda request: "quota" in request.key)
+    proxy.refuse(403, "AccessDenied", lambda request: "get-bucket-quota" in request.target)
     migration = migrate.start(proxy, unread)
     assert "does not show its quota" in " ".join(migration.notes)
     assert "does not show its quota" in reservations(migration.finish()["proof"])["quota"]

@@ -309,8 +309,7 @@ def test_plan_counts_names_the_losses_and_changes_nothing(migrate, cairn, minio,
     assert re.search(rf"{bucket} \(new\) +3 +3 +0 +15\n", text) and "leave out: 3" in text and "SSE-C" in text, text
     assert cairn.s3().list_buckets()["Buckets"] == buckets
     assert "Status" not in cairn.s3().get_bucket_versioning(Bucket=target)
-    assert not proxy.seen(is_write)
-    assert {request.key for request in proxy.seen(lambda request: request.key)} == {"admin/v3/get-bucket-quota"}
+    assert not proxy.seen(is_write) and not proxy.seen(lambda request: request.key)
     proxy.down()
     assert "KEYS" not in migrate.refusal("plan", place)
 
