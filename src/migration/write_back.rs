@@ -5,6 +5,7 @@ use cairn_model::Model;
 use cairn_model::admin::AdminError;
 use cairn_model::buckets::Migration;
 use cairn_remotes::WriteRight;
+use cairn_replication::remote::held_advice;
 use cairn_replication::status::{RouteState, RouteStatus, stored_route_status};
 use cairn_runtime::boxed;
 
@@ -56,6 +57,10 @@ pub(crate) async fn status(attached: &Attached) -> Result<Option<RouteStatus>, M
 
 /// Says why the changes in `bucket` do not reach the source.
 pub(crate) fn trouble(status: &RouteStatus, bucket: &str) -> Option<String> {
+    if status.is_held && status.state == RouteState::Failing {
+        let reason = status.reason.as_deref().unwrap_or_default();
+        return Some(format!("the write-back is held: {reason}. {}", held_advice(bucket)));
+    }
     let verb = match status.state {
         RouteState::NoReplicator | RouteState::Unreachable | RouteState::Failing => "fails",
         RouteState::Paused if status.lag_versions > 0 => "is paused",

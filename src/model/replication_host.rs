@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AliasKind, Encryption, EncryptionMode};
+use cairn_catalog::rows::{AliasKind, Encryption, EncryptionMode, MigrationId};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_policy::{
     AccessedResource, Acl, Action, Allowed, ConditionKey, Connection, Decision, Denied, Fact, ObjectState, Principal,
@@ -14,6 +14,7 @@ use cairn_policy::{
 };
 use cairn_replication::homes::is_carried;
 use cairn_replication::limits::SITE_CATALOG_WAIT_MAX;
+use cairn_replication::remote::Unselected;
 use cairn_replication::site::{
     BodyKey, BucketDefaults, DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, ReplicationRight, SiteError, SiteHost,
     reason,
@@ -23,7 +24,7 @@ use cairn_s3::address::Namespace;
 use cairn_s3::encryption::{BlockedEncryption, RequestedEncryption};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
-use cairn_types::{AccountId, CanonicalId, ClusterId, HasKind, UnixMillis};
+use cairn_types::{AccountId, CanonicalId, ClusterId, HasKind, ObjectKey, UnixMillis};
 
 use crate::account_names::{AccountNames, KnownAccount};
 use crate::buckets::{Bucket, Buckets, Moment, QualifiedName};
@@ -123,6 +124,22 @@ impl SiteHost for ModelHost {
     async fn has_account_number(&self, number: AccountId) -> Result<bool, SiteError> {
         let find = FindAccount { kind: AliasKind::Number, name: number.to_string(), ..FindAccount::default() };
         Ok(self.find_account(find).await?.is_some())
+    }
+
+    async fn unselected(
+        &self,
+        bucket: &LocalBucket,
+        migration: MigrationId,
+        key: &ObjectKey,
+    ) -> Result<Unselected, SiteError> {
+        let bucket = self.compiled(bucket).await?;
+        let present = bucket.migration().filter(|present| present.id == migration).cloned();
+        let found = present.or_else(|| bucket.ended_migration().filter(|ended| ended.id == migration).map(Arc::new));
+        Ok(found.map_or_else(Unselected::default, |found| Unselected {
+            is_excluded: found.excludes(key.as_bytes()),
+            older_than: found.since,
+            noncurrent: found.latest_only,
+        }))
     }
 
     async fn is_paused(&self, account: &CanonicalId) -> Result<bool, SiteError> {

@@ -277,6 +277,21 @@ pub const REMOTE_REPAIRS_WAITING_MAX: u64 = 10_000;
 /// Longest wait of `verify --repair` for the replicators, in one step.
 pub const REMOTE_REPAIR_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(15);
 
+/// A write-back sends a delete when no other has come for this time, so that it sees a burst before it sends any.
+pub(crate) const DELETES_QUIET_FOR: std::time::Duration = std::time::Duration::from_secs(2);
+/// Age at which a delete is sent although others keep coming.
+pub(crate) const DELETE_DELAY_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+/// Quiet time after which the announced deletes count only as far as they were sent. It exceeds their longest delay.
+pub(crate) const BURST_FORGOTTEN_AFTER: std::time::Duration = std::time::Duration::from_secs(60);
+/// Age from which the delete of an object that was written back counts. Temporary files would soon reach any limit.
+pub(crate) const OWN_COPY_COUNTS_AFTER: std::time::Duration = std::time::Duration::from_secs(24 * 60 * 60);
+/// Pages of the source's listing that one delivery reads to learn the source's size. A later one goes on.
+pub(crate) const CENSUS_PAGES_MAX: usize = 32;
+/// Recent objects of which such a delivery asks whether the write-back has sent them.
+pub(crate) const CENSUS_HEADS_MAX: usize = 512;
+/// Attempts to store a write-back's count while other replicators store it too.
+pub(crate) const DELETE_COUNT_ATTEMPTS_MAX: usize = 16;
+
 /// Routes with signs of trouble that one status page examines, the worst first. Each costs about ten queries.
 pub(crate) const TROUBLED_ROUTES_MAX: usize = 24;
 /// Further routes whose destinations one status page asks. Each costs a call to another server.

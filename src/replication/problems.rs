@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 
 use crate::Replication;
 use crate::limits::{PROBLEM_CALL_WAIT_MAX, QUIET_ROUTE_PAUSE, QUIET_ROUTES_MAX, TROUBLED_ROUTES_MAX};
-use crate::remote::remote_of;
+use crate::remote::{held_advice, remote_of};
 use crate::reports::{Report, reports};
 use crate::status::{RouteState, RouteStatus, stored_facts};
 
@@ -238,6 +238,10 @@ impl Examined {
     fn judge(self) -> Option<Problem> {
         let Self { bucket, rule, status, .. } = &self;
         let advice = format!("See `cairn admin replication status {bucket}`");
+        if let Some(cause) = self.difference.as_ref().filter(|_| status.is_held) {
+            let text = format!("{rule} is held: {cause}. {}", held_advice(bucket));
+            return Some(Problem::new(ProblemKind::MigrationHeld, text));
+        }
         if let Some(difference) = &self.difference {
             let text = format!("{rule} has left an incomplete copy: {difference}. {advice}");
             return Some(Problem::new(ProblemKind::ReplicasDiffer, text));

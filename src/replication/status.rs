@@ -27,6 +27,7 @@ use crate::limits::{
     BACKLOG_QUERIES_MAX, REPLICATOR_SILENCE_MAX, REPLICATOR_WAIT_MAX, STATUS_CALL_WAIT_MAX, STATUS_ROWS_MAX,
 };
 use crate::link::LinkError;
+use crate::remote::held_because;
 use crate::reports::{RouteReport, reports};
 use crate::rules::ReplicationRoute;
 use crate::site::{LocalBucket, RegionBacklog, SiteError};
@@ -85,6 +86,9 @@ pub struct RouteStatus {
     /// comparison must first find out how much is missing.
     pub catch_up_seconds: Option<f64>,
     pub set_aside: u64,
+    /// Whether a write-back holds changes for the operator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_held: bool,
     /// When a comparison last ended, in milliseconds since 1970.
     pub compared_at_ms: Option<u64>,
     /// When a comparison last found no difference.
@@ -343,6 +347,7 @@ impl Facts {
             catch_up_seconds: Some(catch_up)
                 .filter(|seconds| seconds.is_finite() && left.gaps == 0 && !self.is_recovered()),
             set_aside: left.set_aside,
+            is_held: self.held_because().is_some(),
             compared_at_ms: earliest(|reader| reader.row.compared_at),
             proven_equal_at_ms: earliest(|reader| reader.row.proven_equal_at),
         }
@@ -441,7 +446,14 @@ impl Facts {
         Duration::from_millis(self.wall.0.saturating_sub(last_sign.0)) > REPLICATOR_SILENCE_MAX
     }
 
+    fn held_because(&self) -> Option<&str> {
+        self.shares.iter().flat_map(|share| &share.set_aside).find_map(held_because)
+    }
+
     fn explain_refusals(&self, failed: u64) -> String {
+        if let Some(cause) = self.held_because() {
+            return format!("{failed} changes wait for the operator, because {cause}");
+        }
         let mut rows = self.shares.iter().flat_map(|share| &share.set_aside);
         let reason = rows.find_map(|row| match &row.reason {
             SetAsideReason::Failed(reason) if reason.starts_with(crate::site::reason::TOO_EARLY) => {

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use cairn_catalog::format::SHARED_REMOVALS_FORMAT;
 use cairn_catalog::query::{Exported, ListedRemoval, VersionCursor};
-use cairn_catalog::rows::{BucketAddress, RemovalRow, VersionName};
+use cairn_catalog::rows::{BucketAddress, RemovalRow, SOURCE_DOCUMENT, VersionName};
 use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
 use cairn_metadata::DeletionPermit;
 use cairn_runtime::boxed;
@@ -25,7 +25,7 @@ use crate::limits::{
     ARRIVING_UPLOAD_AGE_MAX, DUE_SEARCH_PAUSE, JANITOR_PERIOD, REMOVALS_FORGOTTEN_AT_ONCE, UNLINKED_REMOVAL_KEPT,
 };
 use crate::link::LinkError;
-use crate::remote::{abort_unneeded_uploads, has_open_uploads, remote_of, sends_removal};
+use crate::remote::{abort_unneeded_uploads, has_open_uploads, last_drop, remote_of, sends_removal};
 use crate::replicator::is_in_use;
 use crate::rules::Rules;
 use crate::site::delivery::{self, Cursors, LastChange};
@@ -233,7 +233,13 @@ async fn needed_by_remote(
     let has_gap = readers.iter().any(|(_, reader)| reader.row.gap.is_some());
     let needed =
         names.into_iter().zip(tracked).filter(|(_, tracked)| has_gap || tracked.delivery != LastChange::Passed);
-    Ok(needed.map(|(name, _)| name).collect())
+    let mut needed: Vec<_> = needed.map(|(name, _)| name).collect();
+    // The source keeps a version whose delete was dropped. Only the row keeps a migration from copying it back.
+    if bucket.documents.iter().any(|(name, _)| name == SOURCE_DOCUMENT) {
+        let dropped = last_drop(replication, bucket, route).await?;
+        needed.extend(entries.iter().filter(|entry| entry.row.removed <= dropped).map(|entry| entry.name.clone()));
+    }
+    Ok(needed)
 }
 
 /// Returns the removed versions that `other` holds, except the replicas that stay for good and have their mark.

@@ -14,13 +14,17 @@
 
 mod attributes;
 mod body;
+mod brake;
 mod examine;
+mod headers;
 mod nesting;
 mod obstacles;
+mod omissions;
 mod outbound;
 mod plan;
 mod send;
 mod setup;
+mod source_pin;
 mod survey;
 mod uploads;
 
@@ -28,6 +32,8 @@ use cairn_catalog::rows::BucketAddress;
 use cairn_remotes::{CallError, Fault, RemoteError};
 use cairn_types::{ClusterId, Digest128};
 
+pub use self::brake::{HeldOrder, Unselected, held_advice, settle_held};
+pub(crate) use self::brake::{held_because, last_drop};
 pub(crate) use self::examine::{Cure, Deviation, Examined, Listing};
 pub use self::obstacles::{Inflow, obstacle_to_migration, obstacle_to_rule};
 pub(crate) use self::outbound::{Outbound, Queue, RemoteStates};

@@ -5,17 +5,19 @@ use std::sync::Arc;
 
 use cairn_catalog::rows::{ReaderId, VersioningMode};
 use cairn_metadata::{NoPermit, OutsidePermit, Partner};
-use cairn_remotes::{Call, CallError, ListingStyle, ObjectName, RemoteBucket, Retry, is_plain_key};
+use cairn_remotes::{Call, CallError, ListingStyle, ObjectName, RemoteBucket, Retry, Writing, is_plain_key};
 use cairn_runtime::permits::ByteBudget;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ClusterId, ObjectKey, UnixMillis};
-use http::{Method, Response};
+use http::Response;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use super::brake::{Brake, BrakeLocks};
 use super::nesting::{Nesting, is_below};
 use super::plan::Entry;
 use super::setup::{has_locks, has_versioning, require_other_bucket};
+use super::source_pin::pin_of;
 use super::{remote_of, unless_missing};
 use crate::limits::{BATCH_MEMORY_BYTES, REMOTE_FACT_AGE_MAX, REMOTE_KEYS_AT_ONCE};
 use crate::ship::Shipper;
@@ -36,6 +38,7 @@ pub(crate) struct RemoteStates(Mutex<BTreeMap<ClusterId, Arc<RemoteState>>>);
 struct RemoteState {
     feed: Capacity,
     aside: Capacity,
+    brake: Arc<BrakeLocks>,
     busy_keys: Mutex<BTreeSet<RoutedKey>>,
     /// Each fact, with the time until which it is believed.
     facts: Mutex<BTreeMap<Fact, Instant>>,
@@ -45,8 +48,8 @@ type RoutedKey = (BucketId, ReaderId, ObjectKey);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Fact {
-    /// The server refuses conditions in requests with this method.
-    LacksConditions(String),
+    /// The server refuses conditions in requests of this operation.
+    LacksConditions(Writing),
     /// At this endpoint, the destination of the route is not its source.
     IsOtherBucket(BucketId, ReaderId, String),
 }
@@ -84,6 +87,7 @@ pub(crate) struct Outbound {
     pub(super) nesting: Nesting,
     /// The names that are known to be no objects. At most the folders of the keys of one batch or step.
     pub(super) folders: Mutex<BTreeSet<String>>,
+    pub(super) brake: Brake,
     state: Arc<RemoteState>,
     /// A comparison reads the remote also without a permit.
     permit: Result<OutsidePermit, NoPermit>,
@@ -91,7 +95,7 @@ pub(crate) struct Outbound {
 
 /// A request that replaces or deletes the current object of a key.
 pub(super) struct Replacement<'a> {
-    pub(super) method: Method,
+    pub(super) operation: Writing,
     pub(super) key: &'a str,
     /// The newest entry that the key had when it was read.
     pub(super) expected: Option<&'a Entry>,
@@ -105,15 +109,17 @@ impl Outbound {
         let Shipper { replication, source, route, .. } = shipper;
         let remote = replication.remotes.get(remote_of(&route.destination).unwrap_or_default()).await?;
         let state = Arc::clone(replication.remote_states.0.lock().entry(route.destination.cluster).or_default());
+        let pin = route.write_back.as_ref().and_then(|back| pin_of(&source.documents, back.migration));
         let mut outbound = Self {
             shipper: shipper.clone(),
             queue,
             keeps_history: false,
             has_locks: false,
-            bucket: remote.bucket(&route.destination.name)?.with_loop_mark(),
+            bucket: remote.bucket(&route.destination.name)?.with_loop_mark().pinned_to(pin.as_ref()),
             tidies_keys: remote.row.listing == ListingStyle::Folders,
             nesting: Nesting::Free,
             folders: Mutex::default(),
+            brake: Brake::new(Arc::clone(&state.brake)),
             state,
             permit: replication.metadata().permit_outside(&Partner::Remote, replication.deadline()).await,
         };
@@ -201,12 +207,11 @@ impl Outbound {
     pub(super) async fn replace<'a>(
         &self,
         permit: &OutsidePermit,
-        Replacement { method, key, expected, bytes }: Replacement<'a>,
+        Replacement { operation, key, expected, bytes }: Replacement<'a>,
         complete: &(dyn Fn(Call<'a>) -> Call<'a> + Sync),
     ) -> Result<Response<String>, CallError> {
-        let call = || complete(Call::change(permit, method.clone(), key));
-        let (once, lacks_conditions) =
-            (self.bucket.clone().with_retry(Retry::Never), Fact::LacksConditions(method.to_string()));
+        let call = || complete(Call::change(permit, operation, key));
+        let (once, lacks_conditions) = (self.bucket.clone().with_retry(Retry::Never), Fact::LacksConditions(operation));
         let conditional = match expected {
             _ if self.knows(&lacks_conditions) => None,
             None => Some(call().header("if-none-match", "*")),

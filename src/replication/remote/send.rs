@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use cairn_catalog::query::Exported;
-use cairn_catalog::rows::VersionName;
+use cairn_catalog::rows::{VersionName, VersionRow};
 use cairn_remotes::xml::Element;
-use cairn_remotes::{Fault, ObjectHead, ObjectName, version_id_of};
+use cairn_remotes::{Fault, ObjectHead, ObjectName, Writing, version_id_of};
 use cairn_runtime::boxed;
 use cairn_types::s3::ETag;
 use cairn_types::{ObjectKey, VersionOrder};
 use futures::{StreamExt, stream};
-use http::{Method, Response};
+use http::Response;
 
+use super::brake::Passage;
+use super::omissions::LeftOut;
 use super::outbound::Replacement;
 use super::plan::{Action, Entry, InHand, KeyState, Step, sends_removal};
 use super::{Outbound, Queue, failed, unless_missing};
@@ -66,7 +68,8 @@ impl Outbound {
         let turns: Vec<_> =
             keys.iter_mut().map(|(key, outcomes)| self.take_turn(key, outcomes, changes, &failure)).collect();
         stream::iter(turns).buffer_unordered(REMOTE_KEYS_PER_BATCH).collect::<()>().await;
-        failure.into_inner().map_or(Ok(()), Err)
+        let stored = self.store_deletes(failure.get().is_some()).await;
+        failure.into_inner().map_or(stored, Err)
     }
 
     async fn take_turn(
@@ -107,8 +110,11 @@ impl Outbound {
             let result = match (state.refusal_of(*order), state.version(*order)) {
                 // The removal is a change of its own.
                 (Some(refusal), _) if refusal.reason == reason::SRC_OBJECT_NOT_FOUND => Ok(()),
+                (Some(refusal), _) if refusal.reason == reason::DROPPED => Ok(()),
                 (Some(refusal), _) => Err(SiteError::Refused(refusal.clone())),
-                (None, Some(version)) if !done.contains_key(order) => self.send_attributes(&state, version).await,
+                (None, Some(version)) if !done.contains_key(order) || lacks_attributes(&state, version) => {
+                    self.send_attributes(&state, version).await
+                }
                 (None, _) => Ok(()),
             };
             *outcome = match result {
@@ -165,7 +171,7 @@ impl Outbound {
     }
 
     /// Makes the requests that the key needs, and notes their effects in `state`. Returns the bytes that were sent for
-    /// each version, or `None` if the work is too long for the feed.
+    /// each version, or `None` if the work is too long for the feed, or must wait.
     #[boxed]
     pub(super) async fn follow_plan(
         &self,
@@ -174,6 +180,11 @@ impl Outbound {
         let mut done = BTreeMap::new();
         'plan: loop {
             let steps = state.plan();
+            match self.pass_brake(state, &steps).await? {
+                Passage::Free => {}
+                Passage::Narrowed => continue 'plan,
+                Passage::Later => return Ok(None),
+            }
             let is_large = |step: &Step| bytes_of(state, step) > BATCHED_BODY_BYTES_MAX;
             if self.queue == Queue::Feed && (steps.len() > 2 * BATCH_CHANGES_MAX || steps.iter().any(is_large)) {
                 return Ok(None);
@@ -192,6 +203,7 @@ impl Outbound {
                     }
                     Err(error) => return Err(error),
                 };
+                self.brake.note_done(&state.key, step.order);
             }
             break;
         }
@@ -220,8 +232,12 @@ impl Outbound {
 
     #[boxed]
     async fn delete(&self, state: &KeyState) -> Result<Entry, SiteError> {
-        let request =
-            Replacement { method: Method::DELETE, key: &state.remote_key, expected: state.entries.last(), bytes: 0 };
+        let request = Replacement {
+            operation: Writing::DeleteObject,
+            key: &state.remote_key,
+            expected: state.entries.last(),
+            bytes: 0,
+        };
         let answer = unless_missing(self.replace(self.permit()?, request, &|call| call).await);
         let answer = answer.map_err(|error| failed(reason::DST_DELETE_NOT_PERMITTED, &error))?;
         let head = ObjectHead { etag: String::new(), ..answer.as_ref().map(head_of).unwrap_or_default() };
@@ -231,8 +247,8 @@ impl Outbound {
     /// A lock or a policy may keep such a copy. That costs only space.
     async fn remove_superseded(&self, state: &KeyState) -> Result<(), SiteError> {
         for id in state.superseded() {
-            let call =
-                ObjectName { key: &state.remote_key, version_id: Some(&id) }.change(self.permit()?, Method::DELETE);
+            let call = ObjectName { key: &state.remote_key, version_id: Some(&id) }
+                .change(self.permit()?, Writing::DeleteObject);
             match unless_missing(self.remote(0).await.send(&call).await) {
                 Err(error) if error.fault() != Fault::Refused => return Err(SiteError::unavailable(&error)),
                 _ => {}
@@ -240,6 +256,10 @@ impl Outbound {
         }
         Ok(())
     }
+}
+
+fn lacks_attributes(state: &KeyState, version: &VersionRow) -> bool {
+    state.counterpart(version).is_some_and(|copy| LeftOut::of(&copy.head) != LeftOut::default())
 }
 
 fn bytes_of(state: &KeyState, step: &Step) -> u64 {

@@ -32,6 +32,14 @@ pub mod reason {
     pub const DST_GET_NOT_PERMITTED: &str = "DstGetObjectNotPermitted";
     /// A remote could read the key as another one, or cannot hold it beside another one.
     pub const DST_KEY_NOT_SUPPORTED: &str = "DstKeyNotSupported";
+    /// A remote has the version's bytes, but refuses some of its metadata or headers.
+    pub const DST_ATTRIBUTE_REFUSED: &str = "DstAttributeRefused";
+    /// A write-back has deleted too much of its source, and waits for the operator.
+    pub const DELETE_HELD: &str = "DeleteHeld";
+    /// A write-back would destroy an object that its migration has left out, and waits for the operator.
+    pub const DST_LEFT_OUT: &str = "DstLeftOut";
+    /// The operator has dropped a held change. Never stored, because the change counts as done.
+    pub const DROPPED: &str = "Dropped";
     /// A remote has a later write of the key.
     pub const DST_CHANGED: &str = "DstChanged";
     /// An object with SSE-C cannot be decrypted for a remote.

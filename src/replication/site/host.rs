@@ -2,13 +2,14 @@
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::rows::Encryption;
+use cairn_catalog::rows::{Encryption, MigrationId};
 use cairn_encryption::SealingKey;
 use cairn_s3::lock::DefaultRetention;
 use cairn_types::{AccountId, CanonicalId, ClusterId, ObjectKey};
 use zeroize::Zeroizing;
 
 use super::{LocalBucket, SiteError};
+use crate::remote::Unselected;
 
 /// The key that encrypts one body, in clear text. It is wiped from memory when it is dropped.
 pub type DataKey = Zeroizing<Vec<u8>>;
@@ -79,6 +80,14 @@ pub trait SiteHost: Send + Sync {
     async fn is_carried(&self, account: &CanonicalId, region: ClusterId) -> Result<bool, SiteError>;
 
     async fn ask_policy(&self, question: PolicyQuestion<'_>) -> Result<PolicyAnswer, SiteError>;
+
+    /// Returns the versions of `key` that a migration into `bucket` leaves out, if the bucket still knows the migration.
+    async fn unselected(
+        &self,
+        bucket: &LocalBucket,
+        migration: MigrationId,
+        key: &ObjectKey,
+    ) -> Result<Unselected, SiteError>;
 
     /// Returns whether `bucket` has a policy.
     async fn has_policy(&self, bucket: &LocalBucket) -> Result<bool, SiteError>;

@@ -8,18 +8,19 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::rows::{Encryption, EncryptionMode};
+use cairn_catalog::rows::{Encryption, EncryptionMode, MigrationId};
 use cairn_encryption::{EncryptionId, SealingKey, WrappingKey};
 use cairn_objects::layers_of;
 use cairn_runtime::Clock;
 use cairn_s3::lock::DefaultRetention;
-use cairn_types::{AccountId, CanonicalId, ClusterId};
+use cairn_types::{AccountId, CanonicalId, ClusterId, ObjectKey};
 use futures::StreamExt;
 use parking_lot::Mutex;
 
 use crate::limits::LINK_HEAD_BYTES_MAX;
 use crate::link::{Link, LinkBody, LinkError, LinkService};
 use crate::regions::Region;
+use crate::remote::Unselected;
 use crate::site::{
     BodyKey, BucketDefaults, DataKey, LocalBucket, PolicyAnswer, PolicyQuestion, SiteError, SiteHost, reason,
 };
@@ -206,6 +207,10 @@ impl SiteHost for SimpleHost {
 
     async fn has_account_number(&self, number: AccountId) -> Result<bool, SiteError> {
         Ok((1..=self.accounts.len() as u64).contains(&number.number))
+    }
+
+    async fn unselected(&self, _: &LocalBucket, _: MigrationId, _: &ObjectKey) -> Result<Unselected, SiteError> {
+        Ok(Unselected::default())
     }
 
     async fn is_paused(&self, _account: &CanonicalId) -> Result<bool, SiteError> {

@@ -164,7 +164,9 @@ def test_a_rule_towards_another_address_of_the_source_does_not_loop(migrate, cai
 def test_write_back_to_an_unversioned_source_removes_no_version_here(migrate, cairn, minio):
     bucket = new_bucket(cairn, new_bucket(minio), versioned=True)
     changes = {"deleted": None, "replaced": b"mistake", "undone": None}
-    for key in changes:
+    # Without these keys, the two deletes would be over half of the source, and wait for the operator.
+    others = {"other-1": [b"1"], "other-2": [b"1"]}
+    for key in changes | others:
         write(minio, bucket, key, b"1")
     migration, route = with_write_back(migrate, minio, bucket)
     ids = {key: write(cairn, bucket, key, body)[0] for key, body in changes.items()}
@@ -176,7 +178,8 @@ def test_write_back_to_an_unversioned_source_removes_no_version_here(migrate, ca
     route.text("resume")
     route.wait()
     migration.finish()
-    assert history(cairn, bucket) == {"deleted": [b"1", None], "replaced": [b"1", b"mistake"], "undone": [b"1"]}
+    changed = {"deleted": [b"1", None], "replaced": [b"1", b"mistake"], "undone": [b"1"]}
+    assert history(cairn, bucket) == changed | others
 
 
 def test_a_restore_keeps_the_ids_of_versions_with_one_time(migrate, cairn, minio, proxy):
