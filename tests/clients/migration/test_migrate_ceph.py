@@ -89,7 +89,8 @@ def test_cephs_quota_is_read(migrate, ceph):
     ceph.admin("quota", "set", f"--bucket={bucket}", "--max-objects=77")
     ceph.admin("quota", "enable", f"--bucket={bucket}")
     proof = migrate.start(ceph, bucket).finish()["proof"]
-    assert results(proof) == {"quota": "at-finish"} and "77 versions" in detail(proof, "quota")
+    # Ceph does not tell whether its bound is enabled.
+    assert results(proof) == {"quota": "not-copied"} and "77 versions" in detail(proof, "quota")
 
 
 @pytest.mark.parametrize("versioned", [False, True])

@@ -72,7 +72,7 @@ def test_odd_keys_arrive_from_a_server_that_has_only_the_first_listing(migrate, 
 def test_the_partitions_of_hive_arrive_from_ceph_in_full_pages(migrate, cairn, ceph):
     bucket, s3 = new_bucket(cairn, new_bucket(ceph)), ceph.s3()
     cairn.s3().put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"BlockPublicAcls": True})
-    keys = [f"t/hour=2024-05-01 {hour}%3A00%3A00/part-{part:05}.csv" for hour in (10, 11) for part in range(1300)]
+    keys = [f"t/hour=2024-05-01 10%3A00%3A00/part-{part:05}.csv" for part in range(2600)]
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda key: s3.put_object(Bucket=bucket, Key=key, Body=b"1"), keys))
     assert migrate.start(ceph, bucket).finish()["state"] == "finished"
