@@ -68,8 +68,7 @@ pub(super) enum Verdict {
 impl Orders {
     /// Returns the order that covers a change. A drop wins, because it destroys nothing.
     pub(super) fn about(self, changed: UnixMillis) -> Option<HeldOrder> {
-        let drop = (changed <= self.drop).then_some(HeldOrder::Drop);
-        drop.or((changed <= self.send).then_some(HeldOrder::Send))
+        if changed <= self.drop { Some(HeldOrder::Drop) } else { (changed <= self.send).then_some(HeldOrder::Send) }
     }
 
     fn note(&mut self, order: HeldOrder, now: UnixMillis) {

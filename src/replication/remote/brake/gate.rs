@@ -212,7 +212,7 @@ impl Outbound {
         let is_left_out = self.replaces_left_out(state).await?;
         let now = self.now();
         let danger = |step: &Step| {
-            let loss = loss_by(state, &step.action, now).or(is_left_out.then_some(Volume::default()))?;
+            let loss = loss_by(state, &step.action, now).or_else(|| is_left_out.then(Volume::default))?;
             let written = state.version(step.order).map(|version| version.written_at());
             let changed = written.or_else(|| Some(state.removal(step.order)?.removed))?;
             Some(Danger { order: step.order, changed, loss, is_left_out })
