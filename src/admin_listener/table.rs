@@ -3,7 +3,7 @@
 
 use cairn_admin::{
     account, class, clock, disk, domain, explain, group, identity_import, key, key_import, kms, kms_service, ldap,
-    limit, metering, node, origin, policy, provider, quota, remote, role, target, tier, user,
+    limit, metering, node, origin, policy, provider, quota, remote, remote_identities, role, target, tier, user,
 };
 use cairn_events::backlog;
 use cairn_lifecycle::preview;
@@ -217,16 +217,30 @@ routes! {
     "Migrations" {
         /// Imports one policy, group, user or service account from an export of MinIO.
         POST "/admin/v1/migration/identity", Administrator, Perform(identity_import::ImportIdentity);
+        /// Imports all policies, groups, users and service accounts of a remote that is a MinIO.
+        POST "/admin/v1/migration/identities", Administrator, Perform(remote_identities::ImportRemoteIdentities);
+        /// Lists the buckets of a remote.
+        POST "/admin/v1/migration/buckets", Administrator, Perform(migration::ListSourceBuckets);
+        /// Tells whether one bucket can start, names the effects that cannot be undone, and changes nothing.
+        POST "/admin/v1/migration/preview", Administrator, Perform(migration::PreviewStart);
         /// Counts the next part of a source, names what cannot be kept, and changes nothing.
         POST "/admin/v1/migration/plan", Administrator, Perform(plan::PlanMigration);
         /// Creates the chosen buckets, attaches their sources and begins to copy.
         POST "/admin/v1/migration/start", Administrator, Perform(migration::StartMigration);
+        /// Brings missing objects back from a backup on a remote. Copies no setting.
+        POST "/admin/v1/migration/restore", Administrator, Perform(migration::RestoreBackup);
         /// Shows the state, progress and failures of migrations.
         POST "/admin/v1/migration/status", Viewer, Perform(migration::ShowMigrations);
-        /// Changes the limits of a migration.
+        /// Lists the conflicts of a migration, with the effect of taking one side.
+        POST "/admin/v1/migration/conflicts", Administrator, Perform(migration::ListConflicts);
+        /// Ends the conflict of one key by taking one side.
+        POST "/admin/v1/migration/settle", Administrator, Perform(migration::SettleConflict);
+        /// Changes the limits and the exclusions of a migration.
         POST "/admin/v1/migration/set", Administrator, Perform(migration::LimitMigration);
         /// Asks for a new pass without the usual pause.
         POST "/admin/v1/migration/run", Administrator, Perform(migration::RunMigration);
+        /// Names keys that the source of a migration serves, but does not list.
+        POST "/admin/v1/migration/keys", Administrator, Perform(migration::NameMigrationKeys);
         /// Stops the passes of a migration.
         POST "/admin/v1/migration/pause", Administrator, Perform(migration::PauseMigration);
         /// Lets a paused, stopped or held migration go on.
@@ -237,6 +251,8 @@ routes! {
         POST "/admin/v1/migration/verify", Administrator, Perform(verify::VerifyMigration);
         /// Detaches the source without a proof.
         POST "/admin/v1/migration/cancel", Administrator, Perform(migration::CancelMigration);
+        /// Sends or drops the changes that a write-back holds.
+        POST "/admin/v1/migration/write-back", Administrator, Perform(migration::SettleWriteBack);
     }
     "Remotes" {
         /// Adds an S3 server or an Azure container as a remote, after a check of its key.

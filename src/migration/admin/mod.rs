@@ -1,8 +1,8 @@
 //! The admin operations behind `cairn migrate`. They store orders, which the replicators carry out.
 
-mod keys;
-mod held_changes;
 mod exclusions;
+mod held_changes;
+mod keys;
 mod orders;
 mod preview;
 mod restore;
@@ -11,8 +11,8 @@ mod settle;
 mod start;
 mod status;
 
-pub use keys::NameMigrationKeys;
 pub use held_changes::SettleWriteBack;
+pub use keys::NameMigrationKeys;
 pub(crate) use orders::order_verify;
 pub use orders::{CancelMigration, FinishMigration, LimitMigration, PauseMigration, ResumeMigration, RunMigration};
 pub use preview::{ListSourceBuckets, PreviewStart, SourceBuckets, Standing, StartPreview};

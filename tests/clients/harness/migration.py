@@ -11,10 +11,12 @@ from .accounts import AdminCli, Keys, Refused, admin_url, random_name
 from .bucket_comparison import contents_of, differences
 from .deployment import Deployment, Server
 from .processes import cairn_binary, clean_environment, run
+from .terminal import Terminal
 from .waiting import DEADLINE_SECONDS, wait_until
 
 SECONDS = int(os.environ.get("CAIRN_TEST_MIGRATION_SECONDS", DEADLINE_SECONDS))
 ENDED = ("finished", "cancelled")
+WAITING = ("paused", "suspended", "stopped", "held")
 
 
 def importing_server(directory: Path) -> Server:
@@ -38,14 +40,20 @@ class Migrate:
         self.store, self.seconds = store, seconds
         self._remotes: dict[Deployment, str] = {}
 
-    def run(self, *words: str | Path, keys: Keys | None = None, **variables: str) -> subprocess.CompletedProcess:
-        """Runs `cairn migrate`; returns the finished process, even if the command has failed."""
-        environment = clean_environment(
+    def _environment(self, keys: Keys | None = None, **variables: str) -> dict[str, str]:
+        return clean_environment(
             CAIRN_ADMIN_ENDPOINT=admin_url(self.store),
             CAIRN_ADMIN_ACCESS_KEY=(keys or self.store).access_key,
             CAIRN_ADMIN_SECRET_KEY=(keys or self.store).secret_key,
             **variables,
         )
+
+    def at_terminal(self, *words: str | Path) -> Terminal:
+        return Terminal([cairn_binary(), "migrate", *words], self._environment(), self.seconds)
+
+    def run(self, *words: str | Path, keys: Keys | None = None, **variables: str) -> subprocess.CompletedProcess:
+        """Runs `cairn migrate` as a script does; returns the finished process, even if the command has failed."""
+        environment = self._environment(keys, **variables)
         try:
             return run([cairn_binary(), "migrate", *words], environment, self.seconds, check=False)
         except subprocess.TimeoutExpired as late:
@@ -126,8 +134,16 @@ class Migration:
         return self.command("status")
 
     def wait(self) -> dict:
-        """Waits until a pass that began after this call is complete."""
-        return self.command("status", "--wait")
+        """Waits until a pass that began after this call is complete. It may set keys aside, or find conflicts."""
+        words = ("status", self.bucket, "--wait", "--json")
+        done = self.migrate.run(*words)
+        lines = json.loads(done.stdout)["migrations"] if done.stdout else []
+        has_failed_keys = any(line["set_aside"] + line["conflicts"] and line["state"] not in WAITING for line in lines)
+        if done.returncode and not has_failed_keys:
+            done.stderr += done.stdout
+            raise Refused(words, done)
+        (line,) = lines
+        return line
 
     def wait_for(self, **wanted: object) -> dict:
         """Waits until the status has these values. A function tests its value: `problem=bool`."""
