@@ -146,7 +146,7 @@ impl LeftOut {
 #[cfg(test)]
 mod tests {
     use cairn_catalog::rows::ObjectLock;
-    use cairn_remotes::Refusal;
+    use cairn_remotes::{Meaning, Refusal};
 
     use super::{CallError, ObjectMeta, Offer};
 
@@ -195,7 +195,8 @@ mod tests {
 
     #[test]
     fn a_server_without_tags_gets_a_copy_without_a_mark() {
-        let next = rich().after(&error(501, "NotImplemented"), true).unwrap();
+        let lacking = CallError::Refused(Refusal { status: 501, meaning: Meaning::Lacking, ..Refusal::default() });
+        let next = rich().after(&lacking, true).unwrap();
         assert_eq!((next.meta.tags.len(), next.left_out.metadata()), (0, None));
     }
 }
