@@ -14,6 +14,10 @@ pub(super) fn lines<'a>(sides: &'a KeySides, pattern: &str) -> Vec<Line<'a>> {
     }
     lines.extend(unpaired.into_iter().map(|row| Line { row: Some(row), ..Line::default() }));
     for line in &mut lines {
+        if line.entry.is_none() && line.row.is_some_and(|row| row.imported.is_none()) {
+            line.note(Outcome::ChangedByClient, "written in Cairn");
+            continue;
+        }
         line.note(Outcome::LeftOut, &format!("by --exclude {pattern}"));
         if line.row.is_some() {
             line.note(Outcome::LeftOut, "the version in Cairn stays");

@@ -191,8 +191,12 @@ impl KeyState {
         if !writes.is_empty() && self.has_later_write(&entries) {
             let message = if self.writes_back.is_none() && entries.last().is_some_and(|top| top.provenance.is_none()) {
                 "another client wrote the key at the remote after this change: `verify --repair` replaces that object"
+            } else if self.writes_back.is_some() {
+                "the key was written at the remote after this change: run `cairn migrate settle BUCKET KEY --take \
+                 source|cairn`"
             } else {
-                "the key was written at the remote after this change: write or delete it here again"
+                "the remote has a later object, which may be its only copy: fetch it from there before you write the \
+                 key here"
             };
             self.refused.extend(writes.iter().map(|step| (step.order, SiteRefusal::new(reason::DST_CHANGED, message))));
         } else {
@@ -247,7 +251,7 @@ impl KeyState {
         let is_wrong = match top.is_from(self.bucket) {
             // A newer copy stays current if its removal does not travel.
             true => top.written() <= latest.order.time,
-            false => self.writes_back.is_none(),
+            false => self.writes_back.is_none() || self.is_overruled(top),
         };
         is_latest && is_wrong && (top.is_damaged || !top.is_copy_of(latest))
     }

@@ -6,6 +6,7 @@ import shlex
 from urllib.parse import unquote
 
 import pytest
+from test_migrate_settle import current
 
 from harness.accounts import random_name
 from harness.errors import refused
@@ -16,7 +17,6 @@ from harness.kept_data import FOLDER, restore
 from harness.migration import Migrate
 from harness.remote_route import disable_all, tags, write
 from harness.web_sources import write_files
-from test_migrate_settle import current
 
 MIB = 1 << 20
 

@@ -5,12 +5,12 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from test_migrate_conflicts import findings, outlast_clock_doubt
 
 from harness.fault_proxy import download_of, is_download, is_listing
 from harness.foreign_stores import new_bucket
 from harness.imports import put_in_parts, reasons
 from harness.remote_route import RemoteRoute, disable_all, history, tag, write
-from test_migrate_conflicts import findings, outlast_clock_doubt
 
 MIB = 1 << 20
 
@@ -161,7 +161,9 @@ def test_objects_from_before_the_start_are_settled(migrate, cairn, minio, side, 
 def test_a_locked_copy_stays_whichever_side_is_taken(migrate, cairn, minio, side):
     bucket, old = new_bucket(minio, locked=True), minio.s3()
     write(old, bucket, "latest", b"older")
-    held = {key: write(old, bucket, key, b"held", ObjectLockLegalHoldStatus="ON")[0] for key in ["only", "latest", "old"]}
+    held = {
+        key: write(old, bucket, key, b"held", ObjectLockLegalHoldStatus="ON")[0] for key in ["only", "latest", "old"]
+    }
     write(old, bucket, "old", b"newer")
     migration = migrate.start(minio, bucket)
     migration.wait()

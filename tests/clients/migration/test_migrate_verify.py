@@ -23,6 +23,7 @@ def report_of(store, proof):
     """Returns the CSV lines, after checking the stored summary."""
     s3, (bucket, prefix) = store.s3(), proof["report"].split("/", 1)
     keys = [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket, Prefix=prefix)["Contents"]]
+    keys = [key for key in keys if not key.startswith(f"{prefix}findings/")]
     summary, *files = [s3.get_object(Bucket=bucket, Key=key)["Body"].read().decode() for key in keys]
     assert json.loads(summary) == proof and len(files) == proof["files"]
     return [line for file in files for line in csv.DictReader(io.StringIO(file))]
