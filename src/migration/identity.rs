@@ -6,7 +6,7 @@ use cairn_metadata::MetadataError;
 use cairn_model::admin::AdminError;
 use cairn_model::buckets::{Migration, Phase};
 use cairn_model::{Model, unfinished_upgrade};
-use cairn_remotes::{Answerer, Astray, BucketIdentity, CallError, StorePin, StoreSigns};
+use cairn_remotes::{Answerer, Astray, BucketIdentity, CallError, StorePin, StoreSigns, printable};
 use cairn_runtime::boxed;
 use cairn_sources::{S3Address, SourceAddress};
 use cairn_types::BucketId;
@@ -73,6 +73,11 @@ impl Sighting {
                 "{ASTRAY}{astray}: {endpoint} was {}, and is now {}. {mend}. If the objects have moved to that store, \
                  run `cairn migrate resume {bucket} --accept-source`",
                 pin.signs, found.signs
+            ),
+            (_, Found::Loop, Some(pin)) if pin.signs.is_own_cluster => format!(
+                "{ASTRAY}{astray}, where {} is a migrating bucket. Finish or cancel the migration into that bucket. \
+                 This one then goes on by itself",
+                printable(&address.bucket)
             ),
             _ => format!("{ASTRAY}{astray}: the name in {endpoint} has probably moved to Cairn. {mend}"),
         }

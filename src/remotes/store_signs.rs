@@ -54,6 +54,8 @@ record! {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Astray {
     ThisCluster,
+    /// This cluster was allowed, but the bucket is incomplete.
+    OwnMigratingBucket,
     AnotherStore,
 }
 
@@ -115,9 +117,11 @@ impl StorePin {
 /// Judges a single answer by its headers. A connection can lead to another server than the one before it.
 pub(crate) fn astray_answer<B>(pin: Option<&StorePin>, answer: &Response<B>) -> Option<Astray> {
     let is_own_cluster = answer.headers().contains_key(LoopMark::OWN_CLUSTER);
-    let is_refused = answer.status() == StatusCode::MISDIRECTED_REQUEST;
-    if is_own_cluster && (is_refused || pin.is_some_and(|pin| !pin.signs.is_own_cluster)) {
+    if is_own_cluster && pin.is_some_and(|pin| !pin.signs.is_own_cluster) {
         return Some(Astray::ThisCluster);
+    }
+    if is_own_cluster && answer.status() == StatusCode::MISDIRECTED_REQUEST {
+        return Some(Astray::OwnMigratingBucket);
     }
     let pinned = &pin?.signs.server;
     (!pinned.is_empty() && server_of(answer.headers())? != pinned).then_some(Astray::AnotherStore)
@@ -186,6 +190,7 @@ impl fmt::Display for Astray {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::ThisCluster => "this cluster",
+            Self::OwnMigratingBucket => "a migrating bucket of this cluster",
             Self::AnotherStore => "another store",
         })
     }
@@ -241,7 +246,10 @@ mod tests {
             assert_eq!(astray_answer(Some(&foreign), &own(status)), Some(Astray::ThisCluster));
             assert_eq!([Some(&chosen), None].map(|pin| astray_answer(pin, &own(status))), [None, None]);
         }
-        assert_eq!([Some(&chosen), None].map(|pin| astray_answer(pin, &own(421))), [Some(Astray::ThisCluster); 2]);
+        assert_eq!(
+            [Some(&chosen), None].map(|pin| astray_answer(pin, &own(421))),
+            [Some(Astray::OwnMigratingBucket); 2]
+        );
     }
 
     #[test]

@@ -128,6 +128,12 @@ pub enum Bug {
     CursorPassesUncopiedKey,
     /// A gateway answers 404 for a key while the source of its bucket is down.
     OutageReadsAsMissing,
+    /// A migration takes any store at its source's address for the source, also its own cluster.
+    SourceNotChecked,
+    /// A pass destroys a copy whose original has left the source, instead of hiding it.
+    AbsentCopyDestroyed,
+    /// The proof of a migration lists the source only in the same way as the copy.
+    ProofReadsOneListing,
     /// The right to set an object's ACL is enough to let everybody replace and delete the object.
     ObjectAclGivesWriting,
     /// A caller may set a replication rule for keys that the caller is denied to read.
@@ -145,7 +151,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    pub const ALL: [Self; 57] = [
+    pub const ALL: [Self; 60] = [
         Self::TokenOutlivesRole,
         Self::LockIgnored,
         Self::OrderByClock,
@@ -196,6 +202,9 @@ impl Bug {
         Self::DeletedKeyImported,
         Self::CursorPassesUncopiedKey,
         Self::OutageReadsAsMissing,
+        Self::SourceNotChecked,
+        Self::AbsentCopyDestroyed,
+        Self::ProofReadsOneListing,
         Self::ObjectAclGivesWriting,
         Self::ReplicationLiftsDeny,
         Self::MirrorIgnoresDeny,

@@ -6,6 +6,8 @@ use cairn_runtime::sim::Outcome;
 use cairn_types::planted::Bug;
 
 use crate::log_watch::LogWatch;
+use crate::migration::misleading::{self, Namesake};
+use crate::migration::source::Listing;
 use crate::operator::{Script, Step};
 use crate::runs::old_cache::a_policy_governs_where_a_cache_is_old;
 use crate::{doubts, healing_seed, lifecycle, migration, operator_seed, regions, versioned_seed, zones_seed};
@@ -151,7 +153,7 @@ fn the_oracle_detects_a_takeover_that_hides_a_backfill() {
 #[test]
 fn the_oracle_detects_a_restored_migration_that_follows_its_emptied_source() {
     let fits = |script: &doubts::Script| script.undoes(doubts::Step::FinishMigration);
-    is_found_in_doubt(Bug::MigrationResumedByRestore, fits, &["gone from every place: migrated/"]);
+    is_found_in_doubt(Bug::MigrationResumedByRestore, fits, &["a restored migration follows its source"]);
 }
 
 #[test]
@@ -214,6 +216,23 @@ fn detects_an_import_that_brings_a_deleted_key_back() {
 #[test]
 fn detects_a_migration_whose_cursor_passes_an_uncopied_key() {
     is_found(Bug::CursorPassesUncopiedKey, migration::watched_run, &["a complete pass has left a key out"]);
+}
+
+#[test]
+fn detects_a_pass_that_destroys_a_copy() {
+    is_found(Bug::AbsentCopyDestroyed, misleading::watched_run, &["a copy is destroyed before finish"]);
+}
+
+#[test]
+fn detects_a_migration_that_takes_its_own_cluster_for_the_source() {
+    let seeds = misleading::SEEDS.filter(|seed| Namesake::of(*seed) == Namesake::AnotherBucket);
+    is_found_among(seeds, Bug::SourceNotChecked, misleading::watched_run, &["equal is said with a key missing"]);
+}
+
+#[test]
+fn detects_a_proof_that_reads_the_same_listing_as_the_copy() {
+    let seeds = misleading::SEEDS.filter(|seed| misleading::skipping_listing(*seed) == Listing::Versions);
+    is_found_among(seeds, Bug::ProofReadsOneListing, misleading::watched_run, &["equal is said with a key missing"]);
 }
 
 #[test]

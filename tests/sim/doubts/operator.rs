@@ -162,7 +162,9 @@ impl<'a> Operator<'a> {
         self.has_unfinished_restore = false;
         sleep(HARM_TIME).await;
         stage.check_objects().await;
-        if stage.migration().await["state"] != "finished" {
+        let migration = stage.migration().await;
+        if migration["state"] != "finished" {
+            assert_eq!(migration["state"], "suspended", "a restored migration follows its source: {migration}");
             match self.has_emptied_source {
                 true => admin::<CancelMigration>(&stage.east, json!({"bucket": MIGRATED})).await,
                 false => admin::<ResumeMigration>(&stage.east, json!({"bucket": MIGRATED})).await,

@@ -1,6 +1,6 @@
 //! A client with keys of its own. It reads from Cairn from the start, and writes to the source until it switches.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_runtime::Context;
 use cairn_runtime::sim::{Random, log};
@@ -14,6 +14,14 @@ use crate::client::{Answer, S3Client, S3Request, encode, version_query};
 use crate::cluster::SimCluster;
 
 const KEYS: usize = 10;
+
+pub(super) const COPY_DESTROYED: &str = "a copy is destroyed before finish";
+
+/// Lists the bucket's own rows, hidden or not, without the source.
+pub(super) fn stored_versions(prefix: &str) -> S3Request {
+    let request = S3Request::bucket(Method::GET, BUCKET).query(format!("versions=&prefix={prefix}"));
+    request.header("cairn-stored-only", "true")
+}
 
 pub(super) struct Client {
     s3: S3Client,
@@ -54,6 +62,23 @@ impl Client {
         for index in 0..self.keys.len() {
             let change = if index % 2 == 0 { Change::Delete } else { Change::Put(Body::random(&mut self.random)) };
             self.change_in_cairn(index, change).await;
+        }
+    }
+
+    /// Deletes every version of one key at the source.
+    pub(super) fn erase_a_key_at_the_source(&mut self) {
+        let key = self.keys.iter_mut().find(|key| key.history.current().is_some()).unwrap();
+        for version in key.history.0.clone() {
+            key.history = self.source.change(&key.name, Change::DeleteVersion(version.id));
+        }
+    }
+
+    /// Tries to create each key that the source has.
+    pub(super) async fn fail_to_create_all(&mut self) {
+        for index in 0..self.keys.len() {
+            if self.keys[index].history.current().is_some() {
+                self.create(index).await;
+            }
         }
     }
 
@@ -139,7 +164,7 @@ impl Client {
 
     /// Checks that Cairn itself has exactly the versions of the model, with their ids, order and times.
     pub(super) async fn check_stored_versions(&mut self, symptom: &str) {
-        let request = S3Request::bucket(Method::GET, BUCKET).query(format!("versions=&prefix={}", self.prefix));
+        let request = stored_versions(&self.prefix);
         let listed = self.send(request).await.unwrap().elements(&["Version", "DeleteMarker"]);
         for key in &self.keys {
             let stored = listed.iter().map(|(_, entry)| entry).filter(|entry| entry.text("Key").unwrap() == key.name);
@@ -152,6 +177,27 @@ impl Client {
                 assert_eq!(parse_iso_date(&entry.text("LastModified").unwrap()), version.time, "{key:?}");
             }
         }
+    }
+
+    /// Returns the versions that Cairn has stored at an earlier call, and has lost although the client has not deleted
+    /// them. A null version that is replaced keeps its id.
+    pub(super) async fn destroyed_copies(&mut self) -> Vec<String> {
+        let listed = self.s3.send(0, stored_versions(&self.prefix)).await.unwrap();
+        assert_eq!(listed.status(), 200);
+        let listed = listed.elements(&["Version", "DeleteMarker"]);
+        let mut destroyed = Vec::new();
+        for key in &mut self.keys {
+            let entries = listed.iter().filter(|(_, entry)| entry.text("Key").unwrap() == key.name);
+            let stored: BTreeSet<_> = entries.map(|(_, entry)| entry.text("VersionId").unwrap()).collect();
+            destroyed.extend(key.stored.difference(&stored).map(|id| format!("version {id} of {}", key.name)));
+            key.stored = stored;
+        }
+        destroyed
+    }
+
+    pub(super) async fn check_copies_are_kept(&mut self) {
+        let destroyed = self.destroyed_copies().await;
+        assert!(destroyed.is_empty(), "{COPY_DESTROYED}: {destroyed:?}");
     }
 
     pub(super) async fn check_detached(&mut self) {

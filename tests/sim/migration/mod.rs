@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed step fails the run, and the panic names its line")]
 
 mod client;
+pub(crate) mod misleading;
 pub(crate) mod model;
 pub(crate) mod source;
 
@@ -18,15 +19,15 @@ use cairn_migration::admin::{FinishMigration, RunMigration, ShowMigrations, Star
 use cairn_runtime::Context;
 use cairn_runtime::sim::{Outcome, SimWorld, log, seeds};
 use futures::FutureExt;
-use futures::future::{join, join_all, join3};
+use futures::future::{LocalBoxFuture, join, join_all, join3};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use self::client::Client;
+use self::client::{COPY_DESTROYED, Client};
 use self::model::{Body, Change, Versioning};
 use self::source::{FakeSource, Fault};
 use crate::checks::{self, assert_kept};
-use crate::cluster::{PATIENCE, Shape, SimCluster};
+use crate::cluster::{ACCESS_KEY, PATIENCE, SECRET_KEY, Shape, SimCluster};
 use crate::log_watch::LogWatch;
 use crate::same_log::logs_are_equal;
 
@@ -35,6 +36,9 @@ const SEEDS: Range<u64> = 1..13;
 
 const SHAPE: Shape = Shape { metadata: 1, data_shards: 2, storage: 1, replicators: 2, ..Shape::WHOLE };
 const BUCKET: &str = "photos";
+
+/// Keys that nobody changes. With them, the deletes of the clients are too small a share to hold the migration.
+const STEADY_KEYS: usize = 100;
 
 /// Largest error of a clock in the cluster. The source's clock can be 100 times as wrong.
 const SKEW_MAX_MS: u64 = 1_000;
@@ -57,6 +61,10 @@ struct Stage {
 }
 
 pub(crate) fn watched_run(watch: &LogWatch, seed: u64) -> Outcome<()> {
+    run_and_show_failure(watch, seed, |world| Box::pin(scenario(world)))
+}
+
+fn run_and_show_failure(watch: &LogWatch, seed: u64, scenario: fn(&SimWorld) -> LocalBoxFuture<'_, ()>) -> Outcome<()> {
     let outcome = SimWorld::run(seed, |world| async move {
         let ended = AssertUnwindSafe(scenario(&world)).catch_unwind().await;
         if let Err(panic) = ended {
@@ -70,6 +78,9 @@ pub(crate) fn watched_run(watch: &LogWatch, seed: u64) -> Outcome<()> {
 
 async fn scenario(world: &SimWorld) {
     let stage = Box::pin(Stage::start(world)).await;
+    for number in 0..STEADY_KEYS {
+        stage.source.change(&format!("steady-{number}"), Change::Put(Body("steady".into())));
+    }
     let mut clients = Box::pin(stage.disturb_the_first_pass()).await;
     clients.extend(Box::pin(stage.switch_under_faults()).await);
     // From here on, Cairn must do without the source.
@@ -89,7 +100,8 @@ impl Stage {
         host.set_clock_skew_ms(100 * skew());
         let versioning = if world.seed().is_multiple_of(2) { Versioning::On } else { Versioning::Off };
         let stage = Self { cluster, source: FakeSource::start(&host, versioning, random).await };
-        let key = json!({"access_key": "access", "secret_key": "secret"});
+        // The cluster knows this key too, as after an import of the source's users.
+        let key = json!({"access_key": ACCESS_KEY, "secret_key": SECRET_KEY});
         let settings = json!({"endpoint": format!("http://{}", stage.source.address), "bucket": BUCKET, "key": key});
         stage.admin::<AddRemote>(json!({"name": "old", "settings": settings})).await;
         stage
@@ -124,16 +136,22 @@ impl Stage {
     /// Lets clients with new keys switch one by one. They work on until the migration has finished.
     async fn switch_under_faults(&self) -> Vec<Client> {
         let (switched, is_over) = (Cell::new(0), Cell::new(false));
+        let is_finishing = Cell::new(false);
+        let step = async |client: &mut Client| {
+            client.take_random_step().await;
+            let destroyed = client.destroyed_copies().await;
+            assert!(destroyed.is_empty() || is_finishing.get(), "{COPY_DESTROYED}: {destroyed:?}");
+        };
         let work = async |prefix: &str, steps_max: u64| {
             let mut client = self.client(prefix).await;
             for _ in 0..self.cluster.world.random().below(steps_max) {
-                client.take_random_step().await;
+                step(&mut client).await;
             }
             sleep_ms(SWITCH_PAUSE_MS).await;
             client.has_switched = true;
             switched.set(switched.get() + 1);
             while !is_over.get() {
-                client.take_random_step().await;
+                step(&mut client).await;
             }
             client
         };
@@ -142,6 +160,7 @@ impl Stage {
         let operate = async {
             let all_switch = self.wait_until("all clients have switched", |_| switched.get() == count);
             join3(self.fail_the_source(3), self.crash_replicators(4), all_switch).await;
+            is_finishing.set(true);
             self.admin::<FinishMigration>(json!({"bucket": BUCKET})).await;
             self.crash_replicators(1).await;
             let line = self.wait_until("there is a proof", |line| !line["proof"].is_null()).await;

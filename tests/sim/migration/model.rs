@@ -1,5 +1,6 @@
 //! The model of a key: its versions as if there were only one store. It calls no code of the migration.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use bytes::Bytes;
@@ -46,6 +47,8 @@ pub(super) struct Key {
     pub(super) has_tombstone: bool,
     /// Every body and delete marker that the source has had. During an outage, Cairn serves the one that it saw last.
     pub(super) once_at_source: Vec<Option<Body>>,
+    /// The ids that Cairn was seen to store, and that its client has not deleted since.
+    pub(super) stored: BTreeSet<String>,
 }
 
 impl Body {
@@ -95,7 +98,12 @@ impl Key {
             Change::Delete => id.is_none(),
             Change::DeleteVersion(id) => self.history.0.iter().any(|old| old.id == *id && old.time.is_some()),
         };
+        let is_erasure = matches!(change, Change::DeleteVersion(_)) || id.is_none();
         self.history.apply(change, id, None);
+        if is_erasure {
+            // A client that removes a version may take the hidden copies of its key along.
+            self.stored.retain(|id| self.history.0.iter().any(|version| version.id == *id));
+        }
         self.was_changed = true;
     }
 

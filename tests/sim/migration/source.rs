@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_runtime::select::select;
 use cairn_runtime::sim::{Random, SimNode, log};
 use cairn_runtime::{Clock, Instant, OnExit};
 use cairn_s3::address::form_decode;
@@ -22,8 +23,9 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use tokio::io::copy_bidirectional;
 
-use super::model::{Change, History, Version, Versioning};
+use super::model::{Body, Change, History, Version, Versioning};
 
 /// Few, so that a pass has many pages.
 const PAGE_KEYS: usize = 7;
@@ -47,6 +49,18 @@ pub(super) enum Fault {
     SlowLine,
     /// Downloads of the keys with this prefix wait.
     Withholds(&'static str),
+    /// The bucket exists, and has no keys.
+    Empty,
+    /// One kind of listing lacks the keys with this prefix.
+    Skips(Listing, &'static str),
+    /// The source's address has moved to this server.
+    LeadsTo(SocketAddr),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Listing {
+    Versions,
+    Current,
 }
 
 #[derive(Clone)]
@@ -74,8 +88,17 @@ impl FakeSource {
         let source = Self { address, versioning, clock: context.clock.clone(), state: Arc::new(Mutex::new(state)) };
         let server = source.clone();
         host.spawn("source", async move {
-            while let Ok((stream, _)) = listener.accept().await {
+            while let Ok((mut stream, _)) = listener.accept().await {
                 let server = server.clone();
+                if let Some(Fault::LeadsTo(other)) = server.fault() {
+                    let net = Arc::clone(&context.net);
+                    let relay = async move {
+                        let Ok(mut onward) = net.connect(&other.into()).await else { return };
+                        select(copy_bidirectional(&mut stream, &mut onward), server.fault_ends()).await;
+                    };
+                    context.tasks.spawn("relay", OnExit::Ignore, relay);
+                    continue;
+                }
                 let service = service_fn(move |request: Request<_>| server.clone().serve(request.map(drop)));
                 context.tasks.spawn(
                     "connection",
@@ -91,6 +114,17 @@ impl FakeSource {
         log(format!("fault of the source: {fault:?}"));
         let mut state = self.state.lock();
         (state.fault, state.calm_since) = (fault, self.clock.now() + AFTERMATH);
+    }
+
+    fn fault(&self) -> Option<Fault> {
+        self.state.lock().fault
+    }
+
+    async fn fault_ends(&self) {
+        let fault = self.fault();
+        while self.fault() == fault {
+            self.clock.sleep(Duration::from_millis(DELAY_MAX_MS)).await;
+        }
     }
 
     /// Returns whether a request that began at this time may have met a fault.
@@ -113,6 +147,12 @@ impl FakeSource {
         Some(self.state.lock().keys.get(key)?.current()?.0.clone())
     }
 
+    /// Returns each key that has a current body, whatever the fault is.
+    pub(super) fn current_objects(&self) -> Vec<(String, Body)> {
+        let state = self.state.lock();
+        state.keys.iter().filter_map(|(key, history)| Some((key.clone(), history.current()?.clone()))).collect()
+    }
+
     /// Deletes every version.
     pub(crate) fn empty(&self) {
         log("the source is emptied");
@@ -128,7 +168,7 @@ impl FakeSource {
         let answer = self.answer(&request);
         let is_download = request.method() == Method::GET && answer.headers().contains_key("etag");
         let mut answer = match fault {
-            Some(Fault::Down) => return Err(io::ErrorKind::ConnectionReset.into()),
+            Some(Fault::Down | Fault::LeadsTo(_)) => return Err(io::ErrorKind::ConnectionReset.into()),
             Some(Fault::Hang) => std::future::pending().await,
             Some(Fault::KeyRevoked) => refusal(403, "InvalidAccessKeyId"),
             Some(Fault::Overloaded) => refusal(503, "SlowDown"),
@@ -176,7 +216,8 @@ impl FakeSource {
     }
 
     fn object(&self, key: &str, query: &Query, request: &Request<()>) -> Response<Bytes> {
-        let history = self.state.lock().keys.get(key).cloned().unwrap_or_default();
+        let history = self.state.lock().keys.get(key).cloned();
+        let history = history.filter(|_| self.fault() != Some(Fault::Empty)).unwrap_or_default();
         let found = history.0.iter().find(|version| query.get("versionId").is_none_or(|id| *id == version.id));
         let Some(version) = found else { return refusal(404, "NoSuchKey") };
         let answer = Response::builder().header("x-amz-version-id", &version.id);
@@ -196,7 +237,14 @@ impl FakeSource {
         let after = query.get("marker").or_else(|| query.get("key-marker"));
         let mut keys = state.keys.iter().filter(|(key, history)| {
             let is_shown = if has_versions { !history.0.is_empty() } else { history.current().is_some() };
-            is_shown && key.starts_with(&query["prefix"]) && Some(*key) > after
+            let is_skipped = match state.fault {
+                Some(Fault::Empty) => true,
+                Some(Fault::Skips(kind, prefix)) => {
+                    (kind == Listing::Versions) == has_versions && key.starts_with(prefix)
+                }
+                _ => false,
+            };
+            is_shown && !is_skipped && key.starts_with(&query["prefix"]) && Some(*key) > after
         });
         let (mut page, mut last) = (String::new(), "");
         for (key, history) in keys.by_ref().take(PAGE_KEYS.min(query["max-keys"].parse().unwrap())) {
