@@ -1,7 +1,7 @@
 //! Deals with the copies whose originals have left the source: hides them, shows them again, or frees them.
 //!
 //! # Invariants
-//! Only [`Importer::free`] destroys a copy, and only the end of `finish` calls it.
+//! Only [`Importer::free`] and [`Importer::free_markers`] destroy a copy, and only the end of `finish` calls them.
 
 use cairn_catalog::format::HIDDEN_COPIES_FORMAT;
 use cairn_catalog::reply::ImportOutcome;
@@ -16,7 +16,7 @@ use cairn_types::{ObjectKey, ShardId};
 
 use crate::error::ImportError;
 use crate::importer::Importer;
-use crate::plan::{KeyPlan, KeySides, RowFate, listed_as};
+use crate::plan::{Fate, KeyPlan, KeySides, RowFate, listed_as};
 
 /// Compares the marks of one key's copies with the source's listing.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -25,6 +25,10 @@ pub struct Absence {
     pub volume: Volume,
     /// Whether one of them has no mark yet.
     pub needs_mark: bool,
+    /// Whether one of them has the mark.
+    pub has_mark: bool,
+    /// The number of newest rows that are delete markers which the source has removed to bring its object back.
+    pub undone_markers: usize,
     /// Whether a marked copy must be shown again.
     pub has_returned: bool,
 }
@@ -36,11 +40,24 @@ impl Absence {
             absence.has_returned |= has_returned(row, *fate);
             if *fate == RowFate::Remove {
                 absence.needs_mark |= !row.is_marked_hidden();
+                absence.has_mark |= row.is_marked_hidden();
                 absence.volume = absence.volume.plus(Volume { keys: 0, versions: 1, bytes: row.facts.size });
                 absence.volume.keys = 1;
             }
         }
+        if sides.object_at_source().is_some() && matches!(plan.entries.first(), Some(Fate::Matched(_) | Fate::Copy(_)))
+        {
+            let rows = sides.rows.iter().zip(&plan.rows);
+            absence.undone_markers =
+                rows.take_while(|(row, fate)| row.is_marker() && **fate == RowFate::Remove).count();
+        }
         absence
+    }
+
+    /// Returns the part of `volume` that is no loss, because its removal at the source has undone a delete.
+    pub fn undone(self) -> Volume {
+        let versions = self.undone_markers as u64;
+        Volume { keys: u64::from(versions > 0 && versions == self.volume.versions), versions, bytes: 0 }
     }
 }
 
@@ -100,11 +117,27 @@ impl Importer {
         if self.plan(sides).removals() == 0 {
             return Ok(0);
         }
+        let needs_mark = self.can_hide().await?;
+        self.destroy(permit, sides, &|row| row.is_marked_hidden() || !needs_mark).await
+    }
+
+    /// Destroys only the delete markers that would cover an object of the source, and returns their number.
+    #[boxed]
+    pub async fn free_markers(&self, permit: &DeletionPermit, sides: &KeySides) -> Result<u64, ImportError> {
+        let markers = &sides.rows[..Absence::of(sides, &self.plan(sides)).undone_markers];
+        self.destroy(permit, sides, &|row| markers.iter().any(|marker| marker.order == row.order)).await
+    }
+
+    async fn destroy(
+        &self,
+        permit: &DeletionPermit,
+        sides: &KeySides,
+        is_wanted: &(dyn Fn(&VersionRow) -> bool + Sync),
+    ) -> Result<u64, ImportError> {
         let key = sides.object_key()?;
         let view = self.bucket().view();
-        let needs_mark = self.can_hide().await?;
         let mut freed = 0;
-        for row in self.confirmed_absent(&key, &|row| row.is_marked_hidden() || !needs_mark).await? {
+        for row in self.confirmed_absent(&key, is_wanted).await? {
             let removal = self.model().objects().remove_import(permit, &view, &key, row.order, self.migration().id);
             freed += u64::from(removal.await? == ImportOutcome::Removed);
         }

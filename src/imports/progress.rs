@@ -96,6 +96,8 @@ record! {
         32 => pub is_freeing: bool,
         /// Whether hidden copies are findings: the migration is held, and the operator has made no choice.
         33 => pub doubts_absences: bool,
+        /// Whether the cluster's format had the marks of hidden copies when the copying ended.
+        34 => pub has_marks: bool,
     }
 }
 
@@ -152,6 +154,8 @@ record! {
         31 => pub present_bytes: u64,
         /// Keys that the source lists.
         32 => pub listed: u64,
+        /// The delete markers among `hidden` whose removal has brought an object back, and the keys that lack no more.
+        33 => pub undone: Volume,
     }
 }
 
@@ -200,6 +204,10 @@ record! {
         32 => pub unheld_keys: u64,
         /// Whether the last `finish` has not detached, because its order did not cover the hidden copies.
         33 => pub needs_hidden_choice: bool,
+        /// The versions that the survey had counted, if the first pass then met fewer. Otherwise 0.
+        80 => pub first_count: u64,
+        /// All copies at the time when the hold began.
+        34 => pub held_among: Volume,
     }
 }
 

@@ -46,6 +46,13 @@ impl Volume {
         }
     }
 
+    /// Works like [`Self::is_large_share_of`], for a volume that counts a key only if its current object goes. There, the
+    /// history of many keys counts as no key at all.
+    pub fn is_large_deletion_of(self, whole: Self) -> bool {
+        let many_bytes = u128::from(self.bytes) * 100 > u128::from(whole.bytes) * u128::from(LOSS_PERCENT_MAX);
+        self.is_large_share_of(whole) || self.versions >= LOSS_LARGE_VERSIONS && many_bytes
+    }
+
     fn each(self, other: Self, join: fn(u64, u64) -> u64) -> Self {
         Self {
             keys: join(self.keys, other.keys),

@@ -10,12 +10,15 @@ use clap::{ArgAction, ArgMatches, Command};
 
 use super::batch::{self, Batch, conclude, open_buckets};
 use super::consent::{self, Consent};
-use super::{flag, is_restore, order_command, status, unmoved, verdicts, verify, wait, with_warnings};
+use super::{flag, is_restore, late_writes, order_command, status, unmoved, verdicts, verify, wait, with_warnings};
 use crate::admin::arguments::{ask_line, option};
 use crate::admin::signed_client::SignedClient;
 
 const FORCE_EFFECT: &str = "--force detaches the source whatever the proof finds. Keys that have not arrived answer \
                             404 from then on. --accept takes only the findings of one report";
+
+const CANNOT_KEEP: &str = "the server runs an older release, whose passes destroy the copies that the source no longer \
+                           has. To keep them, run `cairn migrate cancel`, or upgrade the cluster first";
 
 pub(super) fn command() -> Command {
     let accept = "accept exactly the findings of this report; with --all, once for each bucket";
@@ -24,7 +27,7 @@ pub(super) fn command() -> Command {
         flag("force", "detach the source in spite of all findings"),
         flag("keep-hidden", "keep the copies that the source no longer has, as ordinary objects"),
         consent::argument(
-            "do not ask, and free the copies that the source no longer has, also if the migration is held",
+            "do not ask, and free the copies that the source no longer has, also if the migration is held already",
         ),
         unmoved::argument().requires("all").conflicts_with("bucket"),
         option("report", "BUCKET[/PREFIX]", "place of the report [default: cairn-reports-ACCOUNT_ID]"),
@@ -47,6 +50,20 @@ enum Answer {
     Stop,
 }
 
+/// The hidden copies of one bucket that the command has printed.
+#[derive(Clone, Copy, Default)]
+struct Shown {
+    versions: u64,
+    /// Whether the migration is held, or an earlier `finish` has stopped because of these copies.
+    needs_choice: bool,
+}
+
+impl Shown {
+    fn of(line: &MigrationLine) -> Self {
+        Self { versions: shown_copies(line).versions, needs_choice: line.held_removals > 0 || line.needs_hidden_choice }
+    }
+}
+
 pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
     let takes_all = matches.get_flag("all");
     let mut lines = batch::named(client, matches)?.migrations;
@@ -55,7 +72,9 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
         ensure!(!lines.is_empty(), "no bucket has a migration: `cairn migrate from URL` starts one");
     }
     let finish = Finish { client, matches, consent: Consent::of(matches), accepted: accepted(matches, &lines)? };
+    let finished: Vec<_> = lines.iter().filter(|line| line.state == MigrationState::Finished).cloned().collect();
     let mut batch = finish.detach(lines)?;
+    batch.list.notes.extend(finished.iter().map(late_writes::note));
     let unwritten = wait::for_write_back(client, &mut batch.list.migrations)?;
     batch.list = with_warnings(batch.list);
     let refused: BTreeSet<_> = batch.failures.iter().map(|failure| failure.bucket.clone()).collect();
@@ -64,9 +83,12 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
         return report_one(output, &batch, refused.is_empty());
     }
     // The source is asked last, so that a bucket counts that was created during the wait.
-    match unmoved::find(client, matches) {
-        Ok(unmoved) => batch.failures.extend(unmoved),
-        Err(error) => batch.fail("the source", format!("it is unknown whether every bucket has moved: {error:#}")),
+    let late = late_writes::find(client, &finished, &unmoved::left_behind(matches));
+    for found in [late, unmoved::find(client, matches, &mut batch.list.notes)] {
+        match found {
+            Ok(failures) => batch.failures.extend(failures),
+            Err(error) => batch.fail("the source", format!("it is unknown whether every bucket has moved: {error:#}")),
+        }
     }
     output.print(&batch, verdicts::text)?;
     conclude(&batch.failures, "NOT EVERYTHING HAS MOVED, so keep the source")
@@ -140,7 +162,7 @@ impl Finish<'_> {
     fn order(&self, lines: &[MigrationLine], answer: Answer) -> Result<Batch> {
         let buckets: Vec<_> = lines.iter().map(|line| line.bucket.clone()).collect();
         let mut batch = Batch::order(&buckets, &|bucket| {
-            let shown = lines.iter().find(|line| line.bucket == *bucket).map_or(0, |line| shown_copies(line).versions);
+            let shown = lines.iter().find(|line| line.bucket == *bucket).map(Shown::of).unwrap_or_default();
             let order = FinishMigration {
                 bucket: bucket.clone(),
                 force: self.matches.get_flag("force"),
@@ -151,13 +173,18 @@ impl Finish<'_> {
             match self.client.call(&order) {
                 // Release 0.2.0 has no hidden copies.
                 Err(error) if error.to_string().contains("unknown field `hidden`") => {
+                    ensure!(order.hidden != Some(HiddenChoice::Keep), "{CANNOT_KEEP}");
                     self.client.call(&FinishMigration { hidden: None, ..order })
                 }
                 answer => answer,
             }
         });
         if !open_buckets(&batch.list.migrations).is_empty() {
-            let place = if self.matches.get_flag("all") { "--all" } else { &buckets[0] };
+            let place = match self.matches.get_one::<String>("remote") {
+                Some(remote) => format!("--all --remote {remote}"),
+                None if self.matches.get_flag("all") => "--all".to_owned(),
+                None => buckets[0].clone(),
+            };
             eprintln!(
                 "Ctrl-C ends only the waiting. `cairn migrate pause {place}` gives the attempt up, and another \
                  `finish` begins it anew."
@@ -177,14 +204,14 @@ fn shown_copies(line: &MigrationLine) -> HiddenCopies {
     }
 }
 
-/// An answer at a terminal covers only the `shown` versions.
-fn choice(consent: Consent, keeps_hidden: bool, answer: Answer, shown: u64) -> Option<HiddenChoice> {
+/// An answer covers only the `shown` versions. So `--yes` does not cover a hold that only the last pass finds.
+fn choice(consent: Consent, keeps_hidden: bool, answer: Answer, shown: Shown) -> Option<HiddenChoice> {
     match consent {
         _ if keeps_hidden => Some(HiddenChoice::Keep),
-        Consent::Given => Some(HiddenChoice::Free),
+        Consent::Given => shown.needs_choice.then_some(HiddenChoice::FreeUpTo(shown.versions)),
         Consent::Absent => None,
-        Consent::AtTerminal if answer == Answer::Keep && shown > 0 => Some(HiddenChoice::Keep),
-        Consent::AtTerminal => Some(HiddenChoice::FreeUpTo(shown)),
+        Consent::AtTerminal if answer == Answer::Keep && shown.versions > 0 => Some(HiddenChoice::Keep),
+        Consent::AtTerminal => Some(HiddenChoice::FreeUpTo(shown.versions)),
     }
 }
 
@@ -238,11 +265,16 @@ fn failure(line: &MigrationLine, is_unwritten: bool) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Answer, Consent, HiddenChoice, choice};
+    use super::{Answer, Consent, HiddenChoice, Shown};
 
     #[test]
-    fn only_yes_frees_copies_that_nobody_was_shown() {
-        assert_eq!(choice(Consent::Given, false, Answer::Free, 0), Some(HiddenChoice::Free));
+    fn no_answer_frees_the_copies_of_a_hold_that_nobody_was_shown() {
+        let held = Shown { versions: 3, needs_choice: true };
+        assert_eq!(super::choice(Consent::Given, false, Answer::Free, held), Some(HiddenChoice::FreeUpTo(3)));
+        let choice = |consent, keeps_hidden, answer, versions| {
+            super::choice(consent, keeps_hidden, answer, Shown { versions, needs_choice: false })
+        };
+        assert_eq!(choice(Consent::Given, false, Answer::Free, 0), None);
         assert_eq!(choice(Consent::Given, true, Answer::Free, 3), Some(HiddenChoice::Keep));
         assert_eq!(choice(Consent::Absent, false, Answer::Free, 3), None);
         assert_eq!(choice(Consent::AtTerminal, false, Answer::Free, 3), Some(HiddenChoice::FreeUpTo(3)));

@@ -5,7 +5,7 @@ use cairn_remotes::imported_id;
 use cairn_runtime::boxed;
 use cairn_types::{ObjectKey, VersionId};
 
-use super::{Overlay, ThroughError};
+use super::{Overlay, ThroughError, Urgency};
 use crate::listed_as;
 
 impl Overlay {
@@ -26,7 +26,8 @@ impl Overlay {
     /// they go with the key's last version. Otherwise a hold or a `finish` that keeps them would bring the key back.
     ///
     /// Call this after the delete of the version `id`. If that delete has `removed` nothing, only a tombstone tells its
-    /// repeat from a mistyped id.
+    /// repeat from a mistyped id. A key that the source has lost as a whole keeps its copies: the source may have been
+    /// emptied, and the client has named only one version.
     #[boxed]
     pub async fn hidden_remains(
         &self,
@@ -47,9 +48,22 @@ impl Overlay {
                 return Ok(Vec::new());
             }
         }
-        if !is_meant || !self.until_steady(|| self.listed_versions(key)).await?.is_empty() {
+        if !is_meant
+            || self.may_be_lost(key).await?
+            || !self.until_steady(|| self.listed_versions(key)).await?.is_empty()
+        {
             return Ok(Vec::new());
         }
         Ok(sides.rows.iter().rev().map(|row| row.id()).collect())
+    }
+
+    /// Returns `false` if the source still has a version of the key. With a source that requests do not ask, only a pass
+    /// hides copies, and that pass has decided about the hold.
+    #[boxed]
+    async fn may_be_lost(&self, key: &ObjectKey) -> Result<bool, ThroughError> {
+        if !self.reads_source() || self.migration.is_suspended() {
+            return Ok(self.reads_source());
+        }
+        Ok(self.importer(Urgency::Awaited).await?.read_key(key).await?.entries.is_empty())
     }
 }

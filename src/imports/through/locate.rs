@@ -216,7 +216,10 @@ fn lost_copy(id: Option<&VersionId>, sides: &KeySides, plan: &KeyPlan) -> Option
     };
     let at = match id {
         Some(id) => sides.rows.iter().position(|row| row.id() == *id)?,
-        None => plan.rows.iter().position(|fate| *fate != RowFate::Remove).filter(is_edited).unwrap_or(0),
+        None => {
+            let edited = plan.rows.iter().position(|fate| *fate != RowFate::Remove).filter(is_edited);
+            edited.unwrap_or_else(|| Absence::of(sides, plan).undone_markers)
+        }
     };
     let is_lost = *plan.rows.get(at)? == RowFate::Remove || is_edited(&at);
     let newest = sides.entries.first().and_then(|entry| entry.modified);

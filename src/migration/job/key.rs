@@ -44,6 +44,8 @@ impl KeyWork {
             has_copy: sides.rows.iter().any(|row| row.migration() == Some(migration.id)),
             has_removals: plan.removals() > 0,
             needs_mark: absence.needs_mark,
+            has_mark: absence.has_mark,
+            is_undeleted: absence.undone_markers > 0,
             has_returned: absence.has_returned,
         };
         let mut result = Stretch { walked: amount_of(migration, &sides.entries), ..Stretch::default() };
@@ -54,6 +56,7 @@ impl KeyWork {
             result.findings.listed = (!sides.entries.is_empty()).into();
             result.findings.removals = facts.needs_mark.into();
             result.findings.hidden = absence.volume;
+            result.findings.undone = absence.undone();
         }
         let Some(task) = key_step::task(&turn.pass, facts) else {
             end(turn, window, sides.key, result);
@@ -126,7 +129,7 @@ impl KeyWork {
         match self.task {
             KeyTask::Copy | KeyTask::CopyAndRefresh => self.copy().await,
             KeyTask::Hide => self.hide().await,
-            KeyTask::Free => self.free().await,
+            KeyTask::Free | KeyTask::FreeMarkers => self.free().await,
             KeyTask::Compare => self.compare().await,
         }
     }
@@ -149,7 +152,10 @@ impl KeyWork {
         // The worker begins no turn without a permit, so a refusal here is rare and brief.
         let permit = importer.model().metadata().permit_deletion(deadline(importer.model())).await;
         let permit = permit.map_err(|refusal| ImportError::Outage(refusal.to_string()))?;
-        let removed = importer.free(&permit, &self.sides).await?;
+        let removed = match self.task {
+            KeyTask::FreeMarkers => importer.free_markers(&permit, &self.sides).await?,
+            _ => importer.free(&permit, &self.sides).await?,
+        };
         let mut window = self.window.lock();
         window.removed_versions += removed;
         window.removed_keys += u64::from(removed > 0);

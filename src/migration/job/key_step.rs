@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cairn_imports::ImportError;
-use cairn_imports::progress::{PassState, Stage};
+use cairn_imports::progress::{Disposal, PassState, Stage};
 
 use super::retry_pause;
 use crate::limits::KEY_ATTEMPTS_MAX;
@@ -18,6 +18,10 @@ pub(super) struct KeyFacts {
     pub(super) has_removals: bool,
     /// Whether the copy of such a version is not hidden yet.
     pub(super) needs_mark: bool,
+    /// Whether the copy of such a version is hidden.
+    pub(super) has_mark: bool,
+    /// Whether the source has removed the key's delete marker, and so has its object again.
+    pub(super) is_undeleted: bool,
     /// Whether a hidden copy must be shown again.
     pub(super) has_returned: bool,
 }
@@ -30,6 +34,8 @@ pub(super) enum KeyTask {
     Hide,
     /// Destroy the hidden copies.
     Free,
+    /// Keep the hidden copies, except for the delete markers that would cover an object of the source.
+    FreeMarkers,
     Compare,
 }
 
@@ -40,6 +46,11 @@ pub(super) fn task(pass: &PassState, facts: KeyFacts) -> Option<KeyTask> {
             (!facts.is_settled || facts.has_copy).then_some(KeyTask::CopyAndRefresh)
         }
         Stage::Copying => (!facts.is_settled || facts.has_returned).then_some(KeyTask::Copy),
+        Stage::Removing if pass.is_freeing && pass.disposal == Some(Disposal::Keep) => {
+            facts.is_undeleted.then_some(KeyTask::FreeMarkers)
+        }
+        // A key that the source has lost after the proof must not take the turn of a hidden one.
+        Stage::Removing if pass.is_freeing && pass.has_marks => facts.has_mark.then_some(KeyTask::Free),
         Stage::Removing if pass.is_freeing => facts.has_removals.then_some(KeyTask::Free),
         Stage::Removing => facts.needs_mark.then_some(KeyTask::Hide),
         Stage::Verifying => Some(KeyTask::Compare),
@@ -137,8 +148,15 @@ mod tests {
     use super::{Attempts, Cause, KeyFacts, KeyTask, Retry, task};
     use crate::limits::{KEY_ATTEMPTS_MAX, RETRY_PAUSE_FIRST, RETRY_PAUSE_MAX};
 
-    const NEW: KeyFacts =
-        KeyFacts { is_settled: false, has_copy: false, has_removals: false, needs_mark: false, has_returned: false };
+    const NEW: KeyFacts = KeyFacts {
+        is_settled: false,
+        has_copy: false,
+        has_removals: false,
+        needs_mark: false,
+        has_mark: false,
+        is_undeleted: false,
+        has_returned: false,
+    };
     const COPIED: KeyFacts = KeyFacts { is_settled: true, has_copy: true, ..NEW };
     const GONE: KeyFacts = KeyFacts { has_removals: true, needs_mark: true, ..COPIED };
     const WRITTEN_BY_CLIENT: KeyFacts = KeyFacts { has_copy: false, ..COPIED };
@@ -168,7 +186,12 @@ mod tests {
     #[test]
     fn a_hidden_copy_needs_work_only_if_its_original_returns_or_after_the_proof() {
         let pass = |stage, is_freeing| PassState { stage, is_freeing, ..PassState::default() };
-        let hidden = KeyFacts { needs_mark: false, ..GONE };
+        let hidden = KeyFacts { needs_mark: false, has_mark: true, ..GONE };
+        let freeing = PassState { is_freeing: true, has_marks: true, ..pass(Stage::Removing, true) };
+        assert_eq!([task(&freeing, hidden), task(&freeing, GONE)], [Some(KeyTask::Free), None]);
+        let keeping = PassState { disposal: Some(super::Disposal::Keep), ..freeing };
+        let undeleted = KeyFacts { is_undeleted: true, ..hidden };
+        assert_eq!([task(&keeping, hidden), task(&keeping, undeleted)], [None, Some(KeyTask::FreeMarkers)]);
         assert_eq!(task(&pass(Stage::Removing, false), hidden), None);
         assert_eq!(task(&pass(Stage::Removing, true), hidden), Some(KeyTask::Free));
         assert_eq!(task(&pass(Stage::Copying, false), KeyFacts { has_returned: true, ..COPIED }), Some(KeyTask::Copy));

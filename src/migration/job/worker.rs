@@ -288,7 +288,7 @@ impl Site {
 
     pub(super) fn verifier(&self, importer: Importer, pass: &PassState) -> Result<Verifier, Halt> {
         let order = VerifyOrder::decode(pass.order.clone()).map_err(unreadable)?;
-        Ok(Verifier::new(importer, self.crew.deliverer.clone(), order).doubting_absences(pass.doubts_absences))
+        Ok(Verifier::new(importer, self.crew.deliverer.clone(), order).for_pass(pass))
     }
 
     /// Changes the phase. Only the replicator that owns the bucket does so.

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use cairn_catalog::command::PutJobPlace;
 use cairn_catalog::reply::Refusal;
 use cairn_imports::progress::{
-    Amount, Control, Division, Findings, Holder, JOB, PassKind, PassState, Places, RangeState, Stage,
+    Amount, Control, Disposal, Division, Findings, Holder, JOB, PassKind, PassState, Places, RangeState, Stage,
 };
 use cairn_metadata::{MetadataError, Route};
 use cairn_model::Model;
@@ -241,16 +241,27 @@ impl Progress {
         let findings = self.findings();
         let total = self.walked();
         let control = &mut self.control;
+        if let Some(counted) =
+            control.total.filter(|counted| control.complete_pass == 0 && counted.versions > total.versions)
+        {
+            control.first_count = control.first_count.max(counted.versions);
+        }
         control.total = Some(total);
         if control.allowed_removals > 0 {
             control.accepted_losses = Volume { keys: take(&mut control.allowed_removals), ..control.hidden };
         }
         // A replicator of release 0.2.0 counts only `removals`.
         control.hidden = Volume { keys: findings.hidden.keys.max(findings.removals), ..findings.hidden };
-        control.accepted_losses = control.accepted_losses.at_most(control.hidden);
+        let lost = control.hidden.minus(findings.undone);
+        control.accepted_losses = control.accepted_losses.at_most(lost);
+        let mut present = Volume { keys: findings.present, versions: 0, bytes: findings.present_bytes };
+        // New keys at the source must not make the loss look small.
+        if control.held_removals > 0 && control.held_among.keys > 0 {
+            present = present.at_most(control.held_among);
+        }
         let losses = Losses {
-            present: Volume { keys: findings.present, versions: 0, bytes: findings.present_bytes },
-            hidden: control.hidden,
+            present,
+            hidden: lost,
             accepted: control.accepted_losses,
             unheld_keys: control.unheld_keys,
             is_listing_empty: findings.listed == 0 && total.versions == 0,
@@ -259,7 +270,9 @@ impl Progress {
         let is_held = losses.hold().is_some();
         control.holds_all_removals &= is_held;
         control.held_removals = if is_held { control.hidden.keys } else { 0 };
-        control.unheld_keys = if is_held { control.unheld_keys } else { control.hidden.keys };
+        control.held_among = if is_held { present } else { Volume::default() };
+        control.unheld_keys = if is_held { control.unheld_keys } else { lost.keys };
+        control.pass.has_marks = can_hide;
         control.pass.doubts_absences = is_held && control.pass.disposal.is_none();
         let hides = can_hide && findings.removals > 0 && !control.pass.doubts_absences;
         if hides { self.enter(Stage::Removing, now) } else { self.end_removing(now) }
@@ -281,6 +294,11 @@ impl Progress {
         let next = match fate.filter(|_| may_detach) {
             None => Stage::Idle,
             Some(HiddenFate::Freed) if summary.hidden.versions > 0 => Stage::Removing,
+            Some(HiddenFate::Kept) if control.pass.has_marks && control.findings.undone.versions > 0 => {
+                summary.hidden.fate = HiddenFate::Kept;
+                control.pass.disposal = Some(Disposal::Keep);
+                Stage::Removing
+            }
             Some(_) if summary.hidden.keys == 0 => Stage::Detaching,
             Some(fate) => {
                 summary.hidden.fate = fate;
@@ -295,7 +313,9 @@ impl Progress {
 
     fn end_freeing(&mut self, now: UnixMillis) {
         if let Ok(mut summary) = serde_json::from_slice::<Summary>(&self.control.proof) {
-            summary.hidden.fate = HiddenFate::Freed;
+            if self.control.pass.disposal != Some(Disposal::Keep) {
+                summary.hidden.fate = HiddenFate::Freed;
+            }
             summary.hidden.freed_versions = self.ranges.iter().map(|state| state.removed_versions).sum();
             self.control.proof = json_of(&summary);
         }
@@ -326,6 +346,7 @@ impl Progress {
 /// keys since they were counted.
 pub(crate) fn keys_to_remove(pass: &PassState, range: &RangeState) -> u64 {
     match pass.is_freeing {
+        true if pass.disposal == Some(Disposal::Keep) => range.findings.undone.versions,
         true => Tally::decode(range.tally.clone()).map_or(0, |tally| tally.hidden.keys),
         false => range.findings.removals,
     }
@@ -354,6 +375,7 @@ pub(crate) fn add_findings(sum: &mut Findings, later: Findings) {
     sum.present_bytes = sum.present_bytes.saturating_add(later.present_bytes);
     sum.listed += later.listed;
     sum.hidden = sum.hidden.plus(later.hidden);
+    sum.undone = sum.undone.plus(later.undone);
     for failure in later.failures {
         let bytes: usize = sum.failures.iter().chain([&failure]).map(|kept| kept.key.len() + kept.reason.len()).sum();
         if sum.failures.len() < FAILURES_MAX && bytes <= FAILURES_BYTES_MAX {

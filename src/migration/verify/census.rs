@@ -92,14 +92,19 @@ impl Verifier {
         }
     }
 
-    /// Counts only copies whose originals exist. The source's own rules may have removed the others already.
+    /// Applies the rules to the versions that stay after `finish`, and counts the copies among them.
     fn expiring_copies(&self, sides: &KeySides) -> Expiring {
         let (Some(rules), Ok(key)) = (&self.later_rules, ObjectKey::parse(sides.key.clone())) else {
             return Expiring::default();
         };
         let (plan, id) = (self.importer.plan(sides), self.importer.migration().id);
-        let is_copy = |at: usize| plan.rows[at] == RowFate::Matched && sides.rows[at].migration() == Some(id);
-        rules.among_rows(&key, &sides.rows, is_copy, self.importer.model().context().clock.wall())
+        let undone_markers = cairn_imports::Absence::of(sides, &plan).undone_markers;
+        let all = sides.rows.iter().cloned().zip(plan.rows).skip(undone_markers);
+        let (rows, fates): (Vec<_>, Vec<_>) =
+            all.filter(|(_, fate)| self.keeps_hidden || *fate != RowFate::Remove).unzip();
+        let is_copy =
+            |at: usize| matches!(fates[at], RowFate::Matched | RowFate::Remove) && rows[at].migration() == Some(id);
+        rules.among_rows(&key, &rows, is_copy, self.importer.model().context().clock.wall())
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tells hidden copies from the other versions that only Cairn has.
 
 use cairn_catalog::rows::VersionRow;
+use cairn_imports::progress::{Disposal, PassKind, PassState};
 use cairn_imports::{ImportError, KeySides};
 use cairn_remotes::Volume;
 use cairn_types::ObjectKey;
@@ -9,10 +10,13 @@ use super::Verifier;
 use super::line::{Line, Outcome};
 
 impl Verifier {
-    /// Makes every copy without an original a finding, if the migration is held and the operator has made no choice.
+    /// Takes over the pass's order for the copies without an original. Each of them is a finding if the migration is held
+    /// and the operator has made no choice.
     #[must_use]
-    pub(crate) fn doubting_absences(self, doubts_absences: bool) -> Self {
-        Self { doubts_absences, ..self }
+    pub(crate) fn for_pass(self, pass: &PassState) -> Self {
+        let is_kept_by_force = pass.doubts_absences && pass.kind == PassKind::ForcedFinish;
+        let keeps_hidden = pass.disposal == Some(Disposal::Keep) || is_kept_by_force;
+        Self { doubts_absences: pass.doubts_absences, keeps_hidden, ..self }
     }
 
     /// Gives the hidden copies among the extra versions their own result.

@@ -48,6 +48,7 @@ pub use self::reservation::Reservation;
 pub use self::restore::KeptKeys;
 pub(crate) use self::summary::shortened;
 pub use self::summary::{Bodies, Finding, Summary, Tally};
+pub(crate) use self::totals::Occasion;
 use crate::admin::{MigrationList, order_verify};
 use crate::expiry::LaterRules;
 use crate::limits::{KEY_REREADS_MAX, LARGE_BODIES_AT_ONCE};
@@ -87,7 +88,9 @@ pub struct Verifier {
     accepted: tokio::sync::OnceCell<Accepted>,
     later_rules: Option<LaterRules>,
     rules_digest: Digest128,
+    occasion: Occasion,
     doubts_absences: bool,
+    keeps_hidden: bool,
 }
 
 /// The result for one key.
@@ -106,10 +109,12 @@ impl Verifier {
             importer,
             deliverer: deliverer.for_administrator(),
             order,
+            occasion: Occasion::default(),
             bookmarks: Mutex::default(),
             accepted: tokio::sync::OnceCell::new(),
             large_bodies: Semaphore::new(LARGE_BODIES_AT_ONCE),
             doubts_absences: false,
+            keeps_hidden: false,
         }
     }
 

@@ -31,7 +31,7 @@ impl Outbound {
         let mut cursor = None;
         let mut heads_left = CENSUS_HEADS_MAX;
         for _ in 0..CENSUS_PAGES_MAX {
-            if census.is_complete || !count.loss_with(more).is_large_share_of(census.volume) {
+            if census.is_complete || !count.loss_with(more).is_large_deletion_of(census.volume) {
                 break;
             }
             let page = self.remote(0).await.list(query, cursor).await.map_err(|error| read_failed(&error))?;

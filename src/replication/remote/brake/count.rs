@@ -89,7 +89,7 @@ impl DeleteCount {
 
     /// Judges the deletes `more`, of which the newest is from the time `changed`.
     pub(super) fn verdict(&self, more: Volume, changed: UnixMillis, now: UnixMillis) -> Verdict {
-        let is_too_much = self.loss_with(more).is_large_share_of(self.census.volume);
+        let is_too_much = self.loss_with(more).is_large_deletion_of(self.census.volume);
         // A time from the future must not make deletes wait for ever.
         let quiet_for = now.since(self.last_announced).max(self.last_announced.since(now));
         if self.is_held || is_too_much && self.census.is_complete {
@@ -114,7 +114,7 @@ impl DeleteCount {
 
     /// Returns whether deletes wait for the operator, or for the census.
     pub(super) fn is_stopped(&self) -> bool {
-        self.is_held || self.loss_with(Volume::default()).is_large_share_of(self.census.volume)
+        self.is_held || self.loss_with(Volume::default()).is_large_deletion_of(self.census.volume)
     }
 
     /// An order on objects that were left out spares the ordinary deletes that are on their way.
