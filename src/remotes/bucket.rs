@@ -101,11 +101,15 @@ impl RemoteBucket {
     /// Sends a call, and reads its answer. Fails unless the whole answer is the operation's success.
     #[boxed]
     pub async fn send(&self, call: &Call<'_>) -> Result<Response<String>, CallError> {
-        self.repeat(|signing| async move {
+        let attempt = |signing| async move {
             let answer = self.read_document(self.attempt(call, signing).await?).await?;
             call.statement.check_body(&answer).map(|()| answer)
-        })
-        .await
+        };
+        let answer = self.repeat(attempt).await?;
+        if call.statement.needs_read(&answer) {
+            self.require_deleted(call).await?;
+        }
+        Ok(answer)
     }
 
     /// Sends a call whose success is an XML document, and returns its root.

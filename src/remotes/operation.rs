@@ -166,7 +166,7 @@ impl Writing {
             Self::CreateBucket => (Method::PUT, Target::Plain, Success::Empty, may_lack(&[])),
             Self::PutVersioning => (Method::PUT, Target::SubResource("versioning"), Success::Empty, Absence::NEVER),
             Self::PutObject => (Method::PUT, Target::Plain, Success::Stored, may_lack(&[])),
-            Self::DeleteObject => (Method::DELETE, Target::Plain, Success::NoContent, may_lack(NO_OBJECT)),
+            Self::DeleteObject => (Method::DELETE, Target::Plain, Success::Deleted, may_lack(NO_OBJECT)),
             Self::PutTags => (Method::PUT, Target::SubResource("tagging"), Success::Empty, may_lack(NO_OBJECT)),
             Self::DeleteTags => (Method::DELETE, Target::SubResource("tagging"), Success::Empty, may_lack(NO_OBJECT)),
             Self::PutRetention => (Method::PUT, Target::SubResource("retention"), Success::Empty, of_lock),
@@ -174,7 +174,7 @@ impl Writing {
             Self::CreateUpload => (
                 Method::POST,
                 Target::SubResource("uploads"),
-                Success::Result { root: "InitiateMultipartUploadResult", child: "UploadId" },
+                Success::Result { root: "InitiateMultipartUploadResult", children: &["UploadId"] },
                 may_lack(&[]),
             ),
             Self::UploadPart => (Method::PUT, Target::Plain, Success::Stored, of_upload),
@@ -182,10 +182,11 @@ impl Writing {
             Self::CompleteUpload => (
                 Method::POST,
                 Target::Plain,
-                Success::Result { root: "CompleteMultipartUploadResult", child: "ETag" },
+                // Ceph 17.2.7 leaves the ETag empty (tracker.ceph.com/issues/58879).
+                Success::Result { root: "CompleteMultipartUploadResult", children: &["ETag", "Key"] },
                 may_lack(NO_UPLOAD),
             ),
-            Self::AbortUpload => (Method::DELETE, Target::Plain, Success::NoContent, of_upload),
+            Self::AbortUpload => (Method::DELETE, Target::Plain, Success::Deleted, of_upload),
         };
         Statement { method, target, success, absence }
     }

@@ -5,6 +5,7 @@ use http::{HeaderMap, Method, Response, StatusCode};
 use crate::bucket::unexpected;
 use crate::error::{CallError, Meaning, Refusal};
 use crate::head::header_text;
+use crate::store_signs::StoreSigns;
 use crate::xml::{Element, has_root};
 
 /// How an operation is asked, and which answers have a known meaning.
@@ -32,16 +33,16 @@ pub(crate) enum Success {
     Status,
     /// 206, or 200 with a header that describes an object.
     Object,
-    /// 200 with an ETag and without a body.
+    /// 200 without a body, and with an ETag or another header of a store. SeaweedFS gave a folder no ETag until 2026.
     Stored,
     /// 200 or 204 without a body.
     Empty,
-    /// 204.
-    NoContent,
+    /// 204, or 200 without a body. [`Statement::needs_read`] says whether a read must confirm the 200.
+    Deleted,
     /// 200 with a whole XML document that has one of these roots.
     Document(&'static [&'static str]),
-    /// 200 with a whole XML document whose `child` has a value.
-    Result { root: &'static str, child: &'static str },
+    /// 200 with a whole XML document in which one of `children` has a value.
+    Result { root: &'static str, children: &'static [&'static str] },
     /// 200 with one of these roots. A page has megabytes, so only its reader parses it, and refuses a cut one.
     Listing(&'static [&'static str]),
     /// 200 with a whole JSON object.
@@ -102,10 +103,9 @@ impl Statement {
     pub(crate) fn check_head(&self, status: StatusCode, headers: &HeaderMap) -> Result<(), CallError> {
         let has = |name| header_text(headers, name).is_some();
         let fits = match (self.success, status.as_u16()) {
-            (Success::Object, 206) | (Success::Empty | Success::NoContent, 204) => true,
+            (Success::Object, 206) | (Success::Empty | Success::Deleted, 204) => true,
             // Google drops the ETag of an object that it unpacks, and a folder of SeaweedFS has none.
             (Success::Object, 200) => has("etag") || has("last-modified") || has("x-goog-generation"),
-            (Success::NoContent, _) => false,
             (_, status) => status == 200,
         };
         if fits { Ok(()) } else { Err(unconfirmed(status)) }
@@ -116,12 +116,16 @@ impl Statement {
         let text = answer.body();
         let whole = || Element::parse(text);
         let (fits, wanted) = match self.success {
-            Success::Status | Success::Object | Success::NoContent => return Ok(()),
-            Success::Stored => (text.is_empty() && header_text(answer.headers(), "etag").is_some(), "ETag"),
-            Success::Empty => (text.is_empty(), "confirmation"),
+            Success::Status | Success::Object => return Ok(()),
+            Success::Stored => {
+                let has_etag = header_text(answer.headers(), "etag").is_some();
+                (text.is_empty() && (has_etag || is_from_store(answer.headers())), "ETag")
+            }
+            Success::Empty | Success::Deleted => (text.is_empty(), "confirmation"),
             Success::Document(roots) => (whole().is_some_and(|found| roots.contains(&found.name.as_str())), roots[0]),
-            Success::Result { root, child } => {
-                (whole().is_some_and(|found| found.name == root && found.value(child).is_some()), root)
+            Success::Result { root, children } => {
+                let has_value = |found: &Element| children.iter().any(|child| found.value(child).is_some());
+                (whole().is_some_and(|found| found.name == root && has_value(&found)), root)
             }
             Success::Listing(roots) => (roots.iter().any(|root| has_root(text, root)), "listing"),
             Success::Json => (serde_json::from_str::<serde_json::Map<_, _>>(text).is_ok(), "JSON object"),
@@ -139,6 +143,18 @@ impl Statement {
             Err(unexpected(wanted, text))
         }
     }
+
+    /// Returns whether an answer that has passed both checks is a delete's 200 that a proxy may have made up.
+    pub(crate) fn needs_read(&self, answer: &Response<String>) -> bool {
+        matches!(self.success, Success::Deleted)
+            && answer.status() == StatusCode::OK
+            && !is_from_store(answer.headers())
+    }
+}
+
+/// Returns whether an answer has a header that a proxy's own answer lacks.
+fn is_from_store(headers: &HeaderMap) -> bool {
+    header_text(headers, "x-amz-request-id").is_some() || !StoreSigns::of(headers).server.is_empty()
 }
 
 fn unconfirmed(status: StatusCode) -> CallError {
@@ -160,7 +176,9 @@ mod tests {
         if !answer.status().is_success() {
             return Err(statement.refusal(&answer));
         }
-        statement.check_head(answer.status(), answer.headers()).and_then(|()| statement.check_body(&answer))
+        statement.check_head(answer.status(), answer.headers())?;
+        statement.check_body(&answer)?;
+        if statement.needs_read(&answer) { Err(CallError::Other("needs a read".to_owned())) } else { Ok(()) }
     }
 
     fn refusal(reading: Reading, status: u16, code: &str) -> CallError {
@@ -191,6 +209,16 @@ mod tests {
         }
         judge(&put, 200, "etag", PAGE).unwrap_err();
         judge(&Writing::PutRetention.statement(), 200, "date", PAGE).unwrap_err();
+    }
+
+    #[test]
+    fn the_confirmations_of_known_servers_count() {
+        let of_ceph_17 = "<CompleteMultipartUploadResult><Key>k</Key><ETag></ETag></CompleteMultipartUploadResult>";
+        judge(&Writing::CompleteUpload.statement(), 200, "date", of_ceph_17).unwrap();
+        for operation in [Writing::PutObject, Writing::DeleteObject, Writing::AbortUpload] {
+            judge(&operation.statement(), 200, "x-amz-request-id", "").unwrap();
+            judge(&operation.statement(), 200, "x-amz-request-id", PAGE).unwrap_err();
+        }
     }
 
     #[test]
