@@ -55,7 +55,7 @@ impl Assessment {
             bucket: bucket.access.name.as_str(),
             prefix: &migration.prefix,
             had_objects: memory.had_objects,
-            keeps_lock: !effects::may_lock(migration, memory.had_objects),
+            keeps_lock: !effects::may_lock(migration, bucket.created, memory.had_objects),
             source_block: source.block(),
             has_minio_policy: source.has_minio_policy,
         };

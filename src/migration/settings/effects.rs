@@ -3,9 +3,12 @@
 use cairn_catalog::rows::VersioningMode;
 use cairn_model::buckets::{Bucket, LockConsent, Migration, Phase};
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration, RetentionPeriod};
-use cairn_types::BucketId;
 use cairn_types::s3::RetentionMode;
+use cairn_types::{BucketId, UnixMillis};
 use serde::{Deserialize, Serialize};
+
+/// `start` creates a bucket just before it dates the migration. A minute covers that step, and the two clocks.
+const CREATION_MILLIS_MAX: u64 = 60_000;
 
 pub(super) const LOCK_WITHHELD: &str = "the source's has changed since the start. A pass does not lock a bucket that \
                                         existed before, because a lock cannot be undone. To follow the source, set the \
@@ -93,21 +96,23 @@ pub(super) fn between(before: &Bucket, after: &Bucket) -> Vec<Effect> {
     if before.id == BucketId::default() { Vec::new() } else { Lasting::of(before).effects_of(Lasting::of(after)) }
 }
 
-/// Returns whether `migration` may give its bucket object lock or a default retention now.
-pub(super) fn may_lock(migration: &Migration, had_objects: bool) -> bool {
+/// Returns whether `migration` may give its bucket object lock or a default retention now. `created` is the time of
+/// the bucket's creation.
+pub(super) fn may_lock(migration: &Migration, created: UnixMillis, had_objects: bool) -> bool {
     let is_starting = migration.phase == Phase::Starting;
     match migration.lock_consent {
         Some(LockConsent::AtStart) => is_starting,
         Some(LockConsent::Never) => false,
-        // Before format 3, only its objects show that a bucket is older than the migration.
-        None => is_starting || !had_objects,
+        // Before format 3, only its objects and its age show that a bucket is older than the migration.
+        None => is_starting || !had_objects && migration.started.0.saturating_sub(created.0) <= CREATION_MILLIS_MAX,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::{
-        DefaultRetention, EffectKind, Lasting, LockConsent, Migration, Phase, RetentionMode, RetentionPeriod, may_lock,
+        DefaultRetention, EffectKind, Lasting, LockConsent, Migration, Phase, RetentionMode, RetentionPeriod,
+        UnixMillis, may_lock,
     };
 
     #[test]
@@ -144,8 +149,17 @@ mod tests {
             (Some(LockConsent::AtStart), false, [true, false]),
             (Some(LockConsent::Never), false, [false, false]),
         ] {
-            let in_phase = |phase| may_lock(&Migration { phase, lock_consent, ..Migration::default() }, had_objects);
+            let in_phase = |phase| {
+                may_lock(&Migration { phase, lock_consent, ..Migration::default() }, UnixMillis(0), had_objects)
+            };
             assert_eq!([Phase::Starting, Phase::Running].map(in_phase), expected);
         }
+    }
+
+    #[test]
+    fn before_format_3_an_empty_bucket_from_an_hour_before_gets_no_lock() {
+        let migration = Migration { phase: Phase::Running, started: UnixMillis(3_600_000), ..Migration::default() };
+        assert!(!may_lock(&migration, UnixMillis(0), false));
+        assert!(may_lock(&migration, UnixMillis(3_599_000), false));
     }
 }
