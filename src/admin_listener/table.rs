@@ -221,6 +221,8 @@ routes! {
         POST "/admin/v1/migration/identities", Administrator, Perform(remote_identities::ImportRemoteIdentities);
         /// Lists the buckets of a remote.
         POST "/admin/v1/migration/buckets", Administrator, Perform(migration::ListSourceBuckets);
+        /// Counts the keys that were written at the source after a migration had finished.
+        POST "/admin/v1/migration/late-writes", Administrator, Perform(migration::FindLateWrites);
         /// Tells whether one bucket can start, names the effects that cannot be undone, and changes nothing.
         POST "/admin/v1/migration/preview", Administrator, Perform(migration::PreviewStart);
         /// Counts the next part of a source, names what cannot be kept, and changes nothing.

@@ -197,3 +197,6 @@ pub const NAMED_CONFLICTS_MAX: usize = 100;
 
 /// Time after which a search for conflicts answers, so that the command can show its progress.
 pub(crate) const CONFLICT_SEARCH_STEP: Duration = Duration::from_secs(10);
+
+/// Versions that must leave the source before they are copied to make a finding. Fewer are ordinary deletes.
+pub(crate) const LOST_UNCOPIED_VERSIONS_MIN: u64 = 10;

@@ -13,6 +13,8 @@ use crate::error::{CallError, Fault};
 use crate::head::header_text;
 use crate::operation::Reading;
 
+pub const CEPH_COUNTER: &str = "Ceph's bucket index";
+
 /// The result of [`RemoteBucket::own_count`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OwnCount {
@@ -80,6 +82,17 @@ impl RemoteBucket {
         self.read_quota().await.or_else(|error| reason_unless_outage(error).map(RemoteQuota::Unreadable))
     }
 
+    /// Returns whether the server shows an open multipart upload below `prefix`. Fails only during an outage.
+    #[boxed]
+    pub async fn shows_open_upload(&self, prefix: &str) -> Result<bool, CallError> {
+        let call = Call::read(Reading::ListUploads, "").query("max-uploads", "1");
+        let call = if prefix.is_empty() { call } else { call.query("prefix", prefix) };
+        match self.element(&call).await {
+            Ok(uploads) => Ok(uploads.child("Upload").is_some()),
+            Err(error) => reason_unless_outage(error).map(|_| false),
+        }
+    }
+
     async fn read_count(&self) -> Result<OwnCount, CallError> {
         match self.counter().await? {
             Counter::Cairn(headers) => Ok(OwnCount::Told(BucketCount {
@@ -141,7 +154,7 @@ impl RemoteBucket {
             Err(error) => reason_unless_outage(error).map(|_| false)?,
         };
         let accuracy = if has_no_upload { Accuracy::Exact } else { Accuracy::AtMost };
-        Ok(BucketCount { by: "Ceph's bucket index", keys: None, versions: Some(versions), accuracy })
+        Ok(BucketCount { by: CEPH_COUNTER, keys: None, versions: Some(versions), accuracy })
     }
 
     async fn count_of_oss(&self) -> Result<OwnCount, CallError> {
@@ -190,11 +203,12 @@ fn count_of_minio(usage: &Value, bucket: &str) -> OwnCount {
     let Some(keys) = counters["objectsCount"].as_u64() else {
         return OwnCount::Unreadable("MinIO's scanner has not counted the bucket yet".to_owned());
     };
+    let markers = counters["deleteMarkersCount"].as_u64().unwrap_or(0);
     OwnCount::Told(BucketCount {
         by: "MinIO's scanner",
         keys: Some(keys),
         // This counter leaves out null versions, so it says nothing about a bucket without versioning.
-        versions: counters["versionsCount"].as_u64().filter(|versions| *versions > 0),
+        versions: counters["versionsCount"].as_u64().filter(|all| *all > 0).map(|all| all.saturating_sub(markers)),
         accuracy: Accuracy::Late { counted: usage["lastUpdate"].as_str().and_then(parse_iso_date) },
     })
 }
@@ -237,6 +251,13 @@ mod tests {
         assert_eq!((count.keys, count.versions), (Some(3), None));
         assert!(matches!(count.accuracy, Accuracy::Late { counted: Some(_) }));
         assert!(matches!(count_of_minio(&usage, "new"), OwnCount::Unreadable(_)));
+    }
+
+    #[test]
+    fn minios_delete_markers_are_no_versions() {
+        let counters = json!({"objectsCount": 21, "versionsCount": 23, "deleteMarkersCount": 1});
+        let count = count_of_minio(&json!({"bucketsUsageInfo": {"seen": counters}}), "seen");
+        assert!(matches!(count, OwnCount::Told(count) if count.versions == Some(22)));
     }
 
     #[test]

@@ -7,6 +7,7 @@ mod finish;
 mod from;
 mod identities;
 mod keys;
+mod late_writes;
 mod orders;
 mod places;
 mod plan;

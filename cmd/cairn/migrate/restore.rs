@@ -10,6 +10,9 @@ use super::{limit_arguments, status, verify, wait};
 use crate::admin::arguments::{account, account_argument, api_command, option, required};
 use crate::admin::signed_client::SignedClient;
 
+const NOTHING_RESTORED: &str = "NOTHING WAS RESTORED. The bucket has each key already, or the backup has it as deleted, \
+                                or it was written after --until.\n";
+
 pub(super) fn command() -> Command {
     api_command("restore", "Brings missing objects back from a backup. Copies no setting, and replaces no object")
         .args([
@@ -57,7 +60,9 @@ fn text(line: &MigrationLine) -> String {
     let proof = line.proof.as_ref().map(|proof| format!("{}\n", verify::text(proof))).unwrap_or_default();
     let (source, bucket) = (printable(&line.source), &line.bucket);
     let problem = line.problem.as_ref().map(|problem| format!("problem: {}\n", printable(problem))).unwrap_or_default();
-    format!("{proof}{problem}Restored {} versions from {source} into {bucket}.\n", line.copied_versions)
+    let is_idle = line.copied_versions == 0 && line.proof.as_ref().is_some_and(|proof| proof.matching == 0);
+    let nothing = if is_idle && line.state == MigrationState::Finished { NOTHING_RESTORED } else { "" };
+    format!("{proof}{problem}Restored {} versions from {source} into {bucket}.\n{nothing}", line.copied_versions)
 }
 
 /// Names the keys that a restore has left as they were, and says how to get the backup's objects. Returns an empty text

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, bail};
 use cairn_migration::admin::{MigrationLine, MigrationList, MigrationState, RunMigration};
+use cairn_replication::status::RouteState;
 use cairn_text::output::OutputFormat;
 use clap::{ArgMatches, Command};
 
@@ -30,10 +31,13 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
     if let Some(refusal) = batch.failures.first().filter(|_| named.is_some()) {
         bail!("{}", refusal.reason);
     }
+    let proving =
+        lines.iter().filter(|line| matches!(line.state, MigrationState::Finishing | MigrationState::Verifying));
+    let proving: Vec<_> = proving.map(|line| line.bucket.clone()).collect();
     wait::for_pass(client, &mut batch.list.migrations)?;
     batch.complete(lines);
     batch.list.notes = notes;
-    batch.judge(need);
+    batch.judge(|line| need(line).or_else(|| failed_proof(line).filter(|_| proving.contains(&line.bucket))));
     if named.is_some() {
         output.print(&batch.list, status::text)?;
         return batch.failures.first().map_or(Ok(()), |failure| bail!("{}", failure.reason));
@@ -45,6 +49,17 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
     Ok(())
 }
 
+/// Says that a `finish` or `verify` has ended with findings, or with hidden copies that need a choice.
+fn failed_proof(line: &MigrationLine) -> Option<String> {
+    let proof = line.proof.as_ref().filter(|proof| !proof.may_finish() || line.needs_hidden_choice)?;
+    let (bucket, report) = (&line.bucket, &proof.report);
+    (!line.state.has_ended()).then(|| {
+        format!(
+            "the proof of {bucket} has not passed: see s3://{report}. `cairn migrate finish {bucket}` says what to do"
+        )
+    })
+}
+
 /// Says what the operator has to do; `None` if the migration needs nobody.
 fn need(line: &MigrationLine) -> Option<String> {
     let MigrationLine { bucket, state, set_aside, conflicts, .. } = line;
@@ -52,7 +67,7 @@ fn need(line: &MigrationLine) -> Option<String> {
         let advice = line.problem.clone().unwrap_or_else(|| format!("run `cairn migrate resume {bucket}`"));
         return Some(format!("the migration into {bucket} is {}: {advice}", state_word(*state)));
     }
-    if line.write_back_status.as_ref().is_some_and(|status| status.is_held) {
+    if line.write_back_status.as_ref().is_some_and(|status| status.is_held || status.state == RouteState::Failing) {
         return line.problem.clone();
     }
     let needs = [

@@ -1,12 +1,13 @@
 //! Finds the buckets of a source that no migration covers, such as one that was created after the start.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use cairn_admin::remote::ListRemotes;
 use cairn_migration::admin::{ListSourceBuckets, MigrationState, ShowMigrations};
 use clap::{Arg, ArgAction, ArgMatches};
 
 use super::batch::{Failure, remote_of};
 use super::is_restore;
+use super::late_writes::source_bucket;
 use crate::admin::arguments::option;
 use crate::admin::signed_client::SignedClient;
 
@@ -20,7 +21,7 @@ pub(super) fn left_behind(matches: &ArgMatches) -> Vec<String> {
 }
 
 /// Looks at every S3 remote from which a bucket migrates or has migrated, or only at the one in `--remote`.
-pub(super) fn find(client: &SignedClient, matches: &ArgMatches) -> Result<Vec<Failure>> {
+pub(super) fn find(client: &SignedClient, matches: &ArgMatches, notes: &mut Vec<String>) -> Result<Vec<Failure>> {
     let mut lines = client.call(&ShowMigrations { bucket: None })?.migrations;
     lines.retain(|line| !is_restore(line));
     let only = matches.get_one::<String>("remote");
@@ -29,11 +30,28 @@ pub(super) fn find(client: &SignedClient, matches: &ArgMatches) -> Result<Vec<Fa
     for remote in client.call(&ListRemotes {})?.remotes {
         let name = remote.name;
         let is_source = remote.kind == "s3" && lines.iter().any(|line| remote_of(line) == name);
+        if remote.kind == "s3" && !is_source && only.is_none() {
+            notes.push(format!("no bucket has a migration from the remote {name}, so its buckets were not checked"));
+        }
         if !is_source || only.is_some_and(|only| *only != name) {
             continue;
         }
-        match client.call(&ListSourceBuckets { remote: name.clone() }) {
+        let listed = client.call(&ListSourceBuckets { remote: name.clone() }).and_then(|listed| {
+            let mut moved = lines.iter().filter(|line| remote_of(line) == name).map(source_bucket);
+            ensure!(
+                moved.any(|moved| listed.buckets.iter().any(|bucket| bucket == moved)),
+                "the server lists none of the buckets that have moved, so its address may lead elsewhere"
+            );
+            Ok(listed)
+        });
+        match listed {
             Ok(listed) => {
+                let count = listed.buckets.len();
+                notes.push(format!(
+                    "the key of {name} lists {count} bucket{}. A bucket that this key does not see, such as another \
+                     user's, was not checked",
+                    if count == 1 { "" } else { "s" }
+                ));
                 for bucket in listed.buckets.iter().filter(|bucket| !left_behind.contains(bucket)) {
                     let source = format!("{name}/{bucket}");
                     let cover = cover_of(&source, lines.iter().map(|line| (&*line.source, line.state)));

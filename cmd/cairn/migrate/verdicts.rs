@@ -65,7 +65,7 @@ pub(super) fn text(batch: &Batch) -> String {
         [
             line.bucket.clone(),
             state_word(line.state),
-            cell(Summary::verdict),
+            cell(result_cell),
             cell(|proof| proof.versions.to_string()),
             cell(|proof| rounded(proof.bytes)),
             cell(hidden_cell),
@@ -81,7 +81,14 @@ pub(super) fn text(batch: &Batch) -> String {
     text + &status::notes(&batch.list) + "`cairn migrate status BUCKET` names the report of a bucket.\n"
 }
 
-fn hidden_cell(proof: &Summary) -> String {
+fn result_cell(proof: &Summary) -> String {
+    match proof.left_out {
+        0 => proof.verdict(),
+        left_out => format!("{} ({left_out} left out)", proof.verdict()),
+    }
+}
+
+pub(super) fn hidden_cell(proof: &Summary) -> String {
     let hidden = proof.hidden;
     let fate = match hidden.fate {
         _ if hidden.versions == 0 => return "-".to_owned(),

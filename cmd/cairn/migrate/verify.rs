@@ -90,6 +90,7 @@ pub(super) fn text_without_reservations(summary: &Summary) -> String {
         ("bodies", format!("{read_again} read again, {checksum} by checksum, {size_only} by size only")),
         ("keys changed by clients", summary.changed_by_clients.to_string()),
     ];
+    lines.extend((summary.hidden.versions > 0).then(|| ("hidden copies", super::verdicts::hidden_cell(summary))));
     lines.extend((!summary.ways.is_empty()).then(|| ("source asked by", printable(&summary.ways.join(", ")))));
     lines.extend(summary.settings.iter().map(|setting| ("setting", setting.to_string())));
     lines.push(("report", format!("s3://{}", printable(&summary.report))));

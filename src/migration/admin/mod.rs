@@ -3,6 +3,7 @@
 mod exclusions;
 mod held_changes;
 mod keys;
+mod late_writes;
 mod orders;
 mod preview;
 mod restore;
@@ -13,6 +14,7 @@ mod status;
 
 pub use held_changes::SettleWriteBack;
 pub use keys::NameMigrationKeys;
+pub use late_writes::{FindLateWrites, LateWrites};
 pub(crate) use orders::order_verify;
 pub use orders::{CancelMigration, FinishMigration, LimitMigration, PauseMigration, ResumeMigration, RunMigration};
 pub use preview::{ListSourceBuckets, PreviewStart, SourceBuckets, Standing, StartPreview};

@@ -10,7 +10,7 @@ use super::Halt;
 use super::worker::{Next, Site, unreadable};
 use crate::progress::{Progress, new_pass};
 use crate::settings;
-use crate::verify::Tally;
+use crate::verify::{Occasion, Tally};
 
 /// The work with which a stage ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -78,7 +78,8 @@ impl Site {
         if after_comparison(pass, !tally.findings.is_empty()) == AfterComparison::Confirm {
             return self.change_in(pass, &|progress| progress.enter(Stage::Confirming, clock.wall())).await;
         }
-        let verifier = self.verifier(self.importer(source).await?, pass)?;
+        let occasion = Occasion { first_count: progress.control.first_count, is_finishing: pass.is_finishing() };
+        let verifier = self.verifier(self.importer(source).await?, pass)?.on(occasion);
         let summary = self.unless_outdated(verifier.conclude(&tally, &files)).await?;
         let may_detach = after_verdict(pass.kind, summary.may_finish()) == AfterVerdict::Detach;
         let decide = |progress: &mut Progress| progress.end_proof(summary.clone(), may_detach, clock.wall());

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cairn_imports::progress::KeySpan;
 use cairn_remotes::limits::PAGE_ENTRIES_MAX;
-use cairn_remotes::{Accuracy, BucketCount, OwnCount, RemoteBucket};
+use cairn_remotes::{Accuracy, BucketCount, CEPH_COUNTER, OwnCount, RemoteBucket};
 use cairn_runtime::boxed;
 use cairn_sources::Entry;
 use cairn_types::record::record;
@@ -13,6 +13,9 @@ use super::Verifier;
 use crate::ProofError;
 use crate::limits::{PAGES_BETWEEN_COUNTS, RECOUNTS_MAX};
 use crate::walk::SourceKeys;
+
+const GROWN: &str = "the source has gained versions since the comparison listed it. Look for a program that still \
+                     writes there, and repeat `finish`";
 
 record! {
     /// The numbers that a store can keep about a bucket.
@@ -76,6 +79,11 @@ impl Verifier {
             }
             let Some(again) = self.count_again(remote, &count).await? else { break };
             result = judge(&count, again);
+            let migration = self.importer.migration();
+            let must_rest = self.occasion.is_finishing && !migration.write_back && migration.restore.is_none();
+            if must_rest && again.versions > listed.versions && !matches!(result, Counted::Differs(_)) {
+                return Ok(Counted::Differs(GROWN.to_owned()));
+            }
             if again == earlier || !matches!(result, Counted::Differs(_)) {
                 return Ok(result);
             }
@@ -113,6 +121,10 @@ fn judge(count: &BucketCount, listed: Listed) -> Counted {
         };
         let numbers = format!("the source has {counted} {unit} by {}, but lists {listed}", count.by);
         return match count.accuracy {
+            Accuracy::Exact if counted > listed && count.by == CEPH_COUNTER => Counted::Differs(format!(
+                "{numbers}. Ceph also counts a part that was sent twice. `radosgw-admin bucket check` names such parts: \
+                 if they explain the difference, accept it"
+            )),
             Accuracy::Exact => Counted::Differs(numbers),
             Accuracy::AtMost => Counted::InDoubt(format!("{numbers}. That count may include parts of open uploads")),
             Accuracy::Late { counted: Some(at) } => Counted::InDoubt(format!("{numbers}. That count is from {at}")),

@@ -9,7 +9,7 @@ use crate::expiry::Expiring;
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct Reservation {
     /// `hidden-keys`, `hidden-versions`, `named-keys`, `one-listing`, `skipped-keys`, `object-count`,
-    /// `unread-settings`, `quota` or `lifecycle-expiry`.
+    /// `open-uploads`, `unread-settings`, `quota` or `lifecycle-expiry`.
     pub kind: String,
     pub text: String,
 }
@@ -26,6 +26,14 @@ impl Reservation {
             "hidden-keys",
             "MinIO lists no key such as a/b while the key a exists. Such a key is seen only if a client has read it or \
              you name it: see `cairn migrate keys --help`",
+        )
+    }
+
+    pub(crate) fn open_uploads() -> Self {
+        Self::new(
+            "open-uploads",
+            "the source has an open multipart upload. If it is completed there after `finish`, its object does not \
+             reach Cairn",
         )
     }
 

@@ -5,13 +5,24 @@ use cairn_remotes::ListingStyle;
 use cairn_runtime::boxed;
 
 use super::count::Counted;
+use super::line::Outcome;
 use super::{Reservation, Tally, Verifier};
 use crate::ProofError;
+use crate::limits::LOST_UNCOPIED_VERSIONS_MIN;
 use crate::second_listing::remote_of;
 use crate::settings::{Setting, SettingResult};
 
 const KEEP_THEM: &str = "To keep them, put rules that spare them on the bucket in Cairn, which then replace any copied \
                          ones";
+
+/// The facts about a pass that only its verdict needs.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Occasion {
+    /// See `Control::first_count`.
+    pub(crate) first_count: u64,
+    /// Whether the source is detached after an equal verdict.
+    pub(crate) is_finishing: bool,
+}
 
 #[derive(Default)]
 pub(super) struct Totals {
@@ -21,6 +32,11 @@ pub(super) struct Totals {
 }
 
 impl Verifier {
+    #[must_use]
+    pub(crate) fn on(self, occasion: Occasion) -> Self {
+        Self { occasion, ..self }
+    }
+
     #[boxed]
     pub(super) async fn totals(&self, tally: &Tally) -> Result<Totals, ProofError> {
         let (census, mut totals) = (&tally.census, Totals::default());
@@ -35,10 +51,19 @@ impl Verifier {
         }
         totals.reservations.extend(census.reservations());
         self.add_expiry(tally, &mut totals);
+        let migration = self.importer.migration();
+        if migration.ending.is_none() {
+            let known = tally.versions + tally.count(Outcome::Hidden) + tally.count(Outcome::Extra);
+            totals.findings.extend(lost_at_source(self.occasion.first_count, known));
+        }
         let Some(remote) = remote_of(&self.importer).await? else {
             totals.ways.push("its listing".to_owned());
             return Ok(totals);
         };
+        let follows = migration.ending.is_none() && migration.restore.is_none();
+        if follows && remote.shows_open_upload(&migration.source_prefix).await? {
+            totals.reservations.push(Reservation::open_uploads());
+        }
         let current = if remote.listing_style() == ListingStyle::V1 { "ListObjects" } else { "ListObjectsV2" };
         let listings = match remote.listing_style() {
             ListingStyle::Folders => vec!["ListObjectVersions"],
@@ -77,4 +102,17 @@ impl Verifier {
         };
         totals.findings.push(Setting::named(Reservation::EXPIRY, SettingResult::Conflict, &detail));
     }
+}
+
+/// Returns a finding if most versions left the source before they were copied. No hold notices that, because a hold
+/// counts copies. `known` counts the source's present versions, and the copies of those that it has lost.
+fn lost_at_source(first_count: u64, known: u64) -> Option<Setting> {
+    let lost = first_count.saturating_sub(known);
+    (lost > known && lost >= LOST_UNCOPIED_VERSIONS_MIN).then(|| {
+        let detail = format!(
+            "the source had {first_count} versions when the migration began, and most of them have left it before they \
+             were copied. If that is a mistake, mend the source"
+        );
+        Setting::named("lost-at-source", SettingResult::Different, &detail)
+    })
 }

@@ -78,7 +78,8 @@ def test_cephs_count_finds_a_key_that_all_listings_skip_unless_parts_may_explain
     with skip(proxy, is_listing, "skipped"):
         migration = migrate.start(proxy, bucket)
         proof = migration.failing("finish")["proof"]
-    assert detail(proof, "object-count") == "the source has 3 versions by Ceph's bucket index, but lists 2"
+    numbers, cause = detail(proof, "object-count").split(". ", 1)
+    assert numbers == "the source has 3 versions by Ceph's bucket index, but lists 2" and "sent twice" in cause
     upload = s3.create_multipart_upload(Bucket=bucket, Key="open")["UploadId"]
     s3.upload_part(Bucket=bucket, Key="open", UploadId=upload, PartNumber=1, Body=b"1")
     assert "parts of open uploads" in reservations(migration.finish()["proof"])["object-count"]
