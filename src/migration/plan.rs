@@ -108,7 +108,13 @@ impl Perform for PlanMigration {
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<MigrationPlan, AdminError> {
-        let all = self.selection.resolve(by).await?;
+        let mut all = self.selection.resolve(by).await?;
+        for chosen in &mut all {
+            // Under a new id, the copied objects and settings would count as the target's own.
+            if let Some(running) = chosen.running() {
+                chosen.migration.id = running.id;
+            }
+        }
         let start_of =
             |chosen: &Chosen| PlanPosition { bucket: chosen.name.name.as_str().to_owned(), ..PlanPosition::default() };
         let Some(from) = self.from.or_else(|| all.first().map(start_of)) else { return Ok(MigrationPlan::default()) };
@@ -213,7 +219,7 @@ impl BucketPlan {
                     Some(key)
                 })
                 .collect();
-            if let Some(bucket) = &chosen.bucket {
+            if let Some(bucket) = chosen.bucket.as_ref().filter(|_| chosen.running().is_none()) {
                 self.count_in_target(model, bucket, &keys).await?;
             }
             // The first page can be slow, because it downloads a whole list of URLs.

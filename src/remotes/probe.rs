@@ -45,7 +45,7 @@ impl Probe<'_> {
         }
         let server = self.row.server(self.context, self.secret, self.cluster)?;
         let buckets = server.list_buckets().await.map_err(|error| match error.fault() {
-            Fault::Refused => {
+            Fault::Refused if advice(&error).is_none() => {
                 format!("cannot list the buckets: {error} If the key may not do that, add --bucket BUCKET")
             }
             _ => format!("cannot list the buckets: {}", with_advice(&error)),
@@ -118,19 +118,33 @@ async fn listing_style(bucket: &RemoteBucket, prefix: &str) -> Result<ListingSty
     Ok(if is_v2 { ListingStyle::V2 } else { ListingStyle::V1 })
 }
 
-/// Names the usual mistakes in an endpoint.
 fn with_advice(error: &CallError) -> String {
+    advice(error).map_or_else(|| error.to_string(), |advice| format!("{advice} ({error})"))
+}
+
+/// Names the usual mistakes in an endpoint or a key pair.
+fn advice(error: &CallError) -> Option<&'static str> {
     let text = error.to_string();
-    let advice = match error {
+    Some(match error {
+        CallError::Http(_) if text.contains("UnknownIssuer") => {
+            "the server's certificate is not trusted: give the PEM file of its authority with --authority"
+        }
+        CallError::Http(_) if text.contains("Connection refused") => {
+            "nothing listens there: check the host and the port, as Cairn's servers see them"
+        }
+        CallError::Refused(refusal) if refusal.message.contains("must be made to API port") => {
+            "this is the port of MinIO's console: give its S3 port, usually 9000"
+        }
+        _ if error.has_code("SignatureDoesNotMatch") => "the secret key is wrong, or a proxy changes the requests",
+        _ if error.has_code("InvalidAccessKeyId") => "this server does not know the access key: check key and address",
         CallError::Http(_) if text.contains("InvalidContentType") => "this port has no TLS: try http://",
         CallError::Http(error) if error.is_not_http() => "this port may need https://",
         CallError::Other(_) => "this may be a web page or a console: give the S3 port",
         CallError::Refused(refusal) if refusal.code.is_empty() && (400..=405).contains(&refusal.status) => {
             "this is no answer of an S3 server: give the S3 port, with https:// if it has TLS"
         }
-        _ => return text,
-    };
-    format!("{advice} ({text})")
+        _ => return None,
+    })
 }
 
 fn is_seaweedfs(headers: &HeaderMap) -> bool {

@@ -30,14 +30,15 @@ pub(crate) struct SignedClient {
     clock: Clock,
 }
 
+const OLDER_SERVER: &str = "The server may run an earlier release than this command: upgrade the server first";
+
 /// The server does not know the operation. Holds the server's message.
 #[derive(Debug)]
 pub(crate) struct NoSuchOperation(String);
 
 impl std::fmt::Display for NoSuchOperation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let advice = "The server may run an earlier release than this command: upgrade the server first";
-        write!(f, "NoSuchOperation: {}. {advice}", self.0)
+        write!(f, "NoSuchOperation: {}. {OLDER_SERVER}", self.0)
     }
 }
 
@@ -69,6 +70,9 @@ impl SignedClient {
         }
         match serde_json::from_str::<AdminFailure>(&answer.body) {
             Ok(AdminFailure { code, message }) if code == "NoSuchOperation" => bail!(NoSuchOperation(message)),
+            Ok(AdminFailure { code, message }) if code == "MalformedRequest" && message.contains("unknown field") => {
+                bail!("{code}: {message}. {OLDER_SERVER}")
+            }
             Ok(failure) => bail!("{}: {}", failure.code, failure.message),
             Err(_) if answer.body.contains("<Error>") => bail!(
                 "{} refuses the request with {}: this is an S3 port, and the command needs Cairn's admin listener",

@@ -55,8 +55,17 @@ pub(super) struct SourceRemote {
 impl SourceRemote {
     pub(super) fn find_or_add(client: &SignedClient, matches: &ArgMatches) -> Result<Self> {
         // The error does not quote the URL, which may hold a password.
-        let address = Address::parse(required(matches, "remote-endpoint"))
-            .context("the URL must have only a scheme, a host and perhaps a port, such as https://minio:9000")?;
+        let url = required(matches, "remote-endpoint");
+        let address = Address::parse(url).with_context(|| {
+            let advice = match url.split_once("://") {
+                Some(("http" | "https", rest)) if rest.trim_end_matches('/').contains('/') => {
+                    ". To move one bucket, use `cairn admin remote add` and `cairn migrate start`"
+                }
+                Some(("http" | "https", _)) => "",
+                _ => ". Begin it with http:// or https://",
+            };
+            format!("the URL must have only a scheme, a host and perhaps a port, such as https://minio:9000{advice}")
+        })?;
         let remotes = client.call(&ListRemotes {})?.remotes;
         let addresses: Vec<_> = remotes.iter().map(|one| (one.name.as_str(), Address::parse(&one.endpoint))).collect();
         let chosen = matches.get_one::<String>("name");

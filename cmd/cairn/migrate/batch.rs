@@ -139,7 +139,15 @@ impl Batch {
     /// Prints the table of the migrations, and then the failures.
     pub(super) fn report(&self, output: OutputFormat, summary: &str) -> Result<()> {
         let is_silent = self.list.migrations.is_empty() && !self.failures.is_empty();
-        output.print(self, |batch| if is_silent { String::new() } else { status::text(&batch.list) })?;
+        // A problem that a failure quotes is printed only there.
+        let is_quoted = |problem: &String| self.failures.iter().any(|failure| failure.reason.contains(problem));
+        let short = |line: &MigrationLine| MigrationLine {
+            problem: line.problem.clone().filter(|problem| !is_quoted(problem)),
+            ..line.clone()
+        };
+        let migrations = self.list.migrations.iter().map(short).collect();
+        let list = MigrationList { migrations, notes: self.list.notes.clone() };
+        output.print(self, |_| if is_silent { String::new() } else { status::text(&list) })?;
         conclude(&self.failures, summary)
     }
 }

@@ -1,9 +1,9 @@
 //! `cairn migrate from`: starts to move everything that one S3 server has.
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use cairn_admin::identity_import::{IdentityLine, IdentityOutcome};
 use cairn_admin::remote_identities::{ImportRemoteIdentities, RemoteIdentities};
-use cairn_migration::admin::{Selection, StartMigration};
+use cairn_migration::admin::{Selection, Standing, StartMigration};
 use cairn_text::output::{OutputFormat, print_text, printable, printable_lines};
 use clap::builder::Resettable;
 use clap::{Arg, ArgMatches, Command};
@@ -71,10 +71,20 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
         OutputFormat::Text if consent != Consent::AtTerminal => print_text(&plan.text)?,
         _ => eprint!("{}", printable_lines(&plan.text)),
     }
-    ensure!(consent != Consent::Absent, "nothing was changed: run the command in a terminal, or add --yes");
-    if consent == Consent::AtTerminal {
-        ask_for("yes", "start")?;
+    let answer = match consent {
+        Consent::Given => Ok(()),
+        Consent::AtTerminal => ask_for("yes", "start"),
+        Consent::Absent => Err(anyhow!("nothing was changed: run the command in a terminal, or add --yes")),
+    };
+    if answer.is_err() && is_withdrawn {
+        eprintln!(
+            "The remote is not stored. To look closer without a start, run `cairn admin remote add {0} --endpoint {1} \
+             --key-file FILE`, and then `cairn migrate plan {0} --all`.",
+            remote.name,
+            required(matches, "remote-endpoint")
+        );
     }
+    answer?;
     if is_withdrawn {
         remote.put_back(client)?;
     }
@@ -93,18 +103,30 @@ impl Plan {
             root_user: matches.get_one("root-user").cloned(),
             dry_run: true,
         });
+        let users = import.as_ref().map(|import| client.call(import));
+        let is_user = |line: &IdentityLine| line.kind == "user";
+        ensure!(
+            !candidates.is_empty() || users.iter().flatten().any(|found| found.identities.iter().any(is_user)),
+            "there is nothing to move: the key sees no {}bucket at {}. Check that this is the old server's address, \
+             not Cairn's, and that the key may list its buckets",
+            if left_behind.is_empty() { "" } else { "other " },
+            required(matches, "remote-endpoint")
+        );
         let mut text = survey::text(&candidates) + "\n";
-        text.extend(import.as_ref().map(|import| match client.call(import) {
+        text.extend(users.map(|users| match users {
             Ok(found) => users_text("to import", &found, name),
             Err(error) => format!("Users: CANNOT BE IMPORTED: {}\n", printable(&users_failure(&error))),
         }));
         text.extend(remote.notes.iter().map(|note| format!("{note}.\n")));
-        text += &format!(
-            "\nWarning: Cairn reads from {} until the migration is finished, so this address must stay with the old \
-             server. If its host name or load balancer will move to Cairn, give a fixed address of the old server \
-             instead, now or with `cairn admin remote set {name} --endpoint URL`.\n\n",
-            required(matches, "remote-endpoint")
-        );
+        text += "\n";
+        if candidates.iter().any(Candidate::is_fresh) {
+            text += &format!(
+                "Warning: Cairn reads from {} until the migration is finished, so this address must stay with the old \
+                 server. If its host name or load balancer will move to Cairn, give a fixed address of the old server \
+                 instead, now or with `cairn admin remote set {name} --endpoint URL`.\n\n",
+                required(matches, "remote-endpoint")
+            );
+        }
         let effects = survey::effects(&candidates);
         if !effects.is_empty() {
             text += &format!("This cannot be undone:\n{effects}\n");
@@ -117,7 +139,7 @@ impl Plan {
         // The users come first, so that their keys work as soon as a bucket is there.
         let users = self.import.map(|import| client.call(&ImportRemoteIdentities { dry_run: false, ..import }));
         let mut batch = start::start_each(client, &self.start, &self.candidates, consent);
-        let mut text = started_text(&batch, self.candidates.len());
+        let mut text = started_text(&batch, &self.candidates);
         let mut lines = Vec::new();
         match users {
             Some(Ok(found)) => {
@@ -147,9 +169,13 @@ impl Plan {
     }
 }
 
-fn started_text(batch: &Batch, total: usize) -> String {
-    let started = batch.list.migrations.len();
-    format!("Buckets: {started} of {total} are migrating.\n{}", status::notes(&batch.list))
+fn started_text(batch: &Batch, candidates: &[Candidate]) -> String {
+    let migrating = batch.list.migrations.len() + candidates.iter().filter(|one| one.migrates_otherwise()).count();
+    let finished = match candidates.iter().filter(|one| one.standing == Standing::Finished).count() {
+        0 => String::new(),
+        count => format!(", and {count} finished"),
+    };
+    format!("Buckets: {migrating} of {} are migrating{finished}.\n{}", candidates.len(), status::notes(&batch.list))
 }
 
 fn users_failure(error: &anyhow::Error) -> String {
@@ -174,6 +200,10 @@ fn users_text(verb: &str, found: &RemoteIdentities, remote: &str) -> String {
         count("group"),
         count("policy")
     );
+    let present = arriving.iter().filter(|line| line.outcome == IdentityOutcome::Present).count();
+    if present > 0 {
+        text += &format!("  {present} of these were in Cairn already\n");
+    }
     let adapted = arriving.iter().filter(|line| !line.notes.is_empty()).count();
     if adapted > 0 {
         text += &format!(

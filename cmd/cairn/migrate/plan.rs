@@ -86,7 +86,9 @@ fn notes(bucket: &BucketPlan) -> String {
 pub(super) fn remarks(bucket: &BucketPlan) -> Vec<String> {
     let mut notes: Vec<_> = bucket.settings.iter().map(ToString::to_string).collect();
     notes.extend((bucket.left_out > 0).then(|| format!("versions that the options leave out: {}", bucket.left_out)));
-    notes.extend((bucket.versions == 0).then(|| super::status::NOTHING_SELECTED.to_owned()));
+    let is_whole = bucket.left_out == 0 && bucket.source.matches('/').count() == 1;
+    let nothing = if is_whole { "the source has no object" } else { super::status::NOTHING_SELECTED };
+    notes.extend((bucket.versions == 0).then(|| nothing.to_owned()));
     for (concern, affected) in &bucket.concerns {
         let meaning = match concern {
             Concern::InvalidKey => "versions that are set aside, because Cairn refuses their key",

@@ -36,6 +36,9 @@ pub(super) struct Candidate {
     pub(super) standing: Standing,
     /// The bucket in Cairn, if the operator has started this one with a target of their own.
     other_target: Option<String>,
+    /// Whether the bucket is migrating from this source, but with other options than the command has.
+    #[serde(skip)]
+    has_other_options: bool,
     /// Says why the bucket cannot start.
     pub(super) obstacle: Option<String>,
     pub(super) effects: Vec<Effect>,
@@ -101,7 +104,11 @@ impl Survey<'_> {
             requests_per_second: start.requests_per_second,
             from: None,
         };
+        let is_running = lines
+            .iter()
+            .any(|line| line.source == start.selection.source && !line.state.has_ended() && !is_restore(line));
         let preview = self.client.call(&PreviewStart { start, among_all: true })?;
+        candidate.has_other_options = is_running && preview.standing == Standing::LeftOut;
         candidate.standing = preview.standing;
         candidate.effects = preview.effects;
         let reason = preview.reason.filter(|_| preview.standing != Standing::Finished);
@@ -139,6 +146,7 @@ impl Candidate {
             bucket: bucket.to_owned(),
             standing: Standing::LeftOut,
             other_target: None,
+            has_other_options: false,
             obstacle: None,
             effects: Vec::new(),
             plan: None,
@@ -146,8 +154,13 @@ impl Candidate {
         }
     }
 
-    fn is_fresh(&self) -> bool {
+    pub(super) fn is_fresh(&self) -> bool {
         matches!(self.standing, Standing::New | Standing::Existing)
+    }
+
+    /// Returns whether the bucket is migrating in a way that the command leaves alone.
+    pub(super) fn migrates_otherwise(&self) -> bool {
+        self.has_other_options || self.standing == Standing::Migrating && self.other_target.is_some()
     }
 
     /// A repeated start completes an interrupted one.
@@ -156,7 +169,17 @@ impl Candidate {
     }
 
     pub(super) fn failure(&self, remote: &str) -> Option<Failure> {
-        Some(not_started(&format!("{remote}/{}", self.bucket), self.obstacle.as_ref()?))
+        let source = format!("{remote}/{}", self.bucket);
+        let obstacle = self.obstacle.as_ref()?;
+        if !self.has_other_options {
+            return Some(not_started(&source, obstacle));
+        }
+        let reason = format!(
+            "{obstacle}. That migration goes on. To change its options, first run `cairn migrate cancel {}`, and then \
+             `cairn migrate start {source}` with the new ones",
+            self.bucket
+        );
+        Some(Failure { bucket: source, reason })
     }
 }
 
@@ -196,6 +219,7 @@ pub(super) fn text(candidates: &[Candidate]) -> String {
             Standing::Existing => "exists",
             Standing::Migrating => "migrating",
             Standing::Finished => "finished",
+            Standing::LeftOut if candidate.has_other_options => "migrating, with OTHER OPTIONS",
             Standing::LeftOut => "CANNOT START",
         };
         let place = candidate.other_target.as_ref().map(|bucket| format!(" in {bucket}")).unwrap_or_default();

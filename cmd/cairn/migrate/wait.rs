@@ -100,11 +100,9 @@ fn follow(
     let named = lines.first().filter(|_| total == 1).map(|line| line.bucket.clone());
     let mut pending: Vec<_> = lines.iter_mut().collect();
     let [mut waited, mut shown, mut answered] = [Duration::ZERO; 3];
-    loop {
-        pending.retain(|line| !is_over(line, waited));
-        if pending.is_empty() {
-            return Ok(());
-        }
+    let mut has_explained = false;
+    pending.retain(|line| !is_over(line, waited));
+    while !pending.is_empty() {
         let pause_min = LOOK_PAUSE_MIN.max(LOOK_PAUSE_PER_BUCKET * u32::try_from(total).unwrap_or(u32::MAX));
         let pause = (waited / 20).max(pause_min).min(LOOK_PAUSE_MAX);
         cairn_process::run_client(async |context| {
@@ -114,7 +112,13 @@ fn follow(
         waited += pause;
         let problems = |lines: &[&mut MigrationLine]| lines.iter().filter(|line| line.problem.is_some()).count();
         let problems_before = problems(&pending);
-        let said = match refresh(client, named.clone(), pending.iter_mut().map(|line| &mut **line)) {
+        let refreshed = refresh(client, named.clone(), pending.iter_mut().map(|line| &mut **line));
+        // The command's answer shows the lines that are over.
+        pending.retain(|line| !is_over(line, waited));
+        if pending.is_empty() {
+            break;
+        }
+        let said = match refreshed {
             Ok(()) => {
                 answered = waited;
                 progress(&pending, total)
@@ -125,8 +129,12 @@ fn follow(
         if waited - shown >= PROGRESS_PAUSE || problems(&pending) > problems_before {
             eprintln!("{said}");
             shown = waited;
+            if problems(&pending) > 0 && !std::mem::replace(&mut has_explained, true) {
+                eprintln!("Cairn keeps trying, and this command waits. Ctrl-C ends only the waiting.");
+            }
         }
     }
+    Ok(())
 }
 
 /// Reads the state of `lines` in one call. `named` is their bucket if there is only one.

@@ -7,7 +7,7 @@ use cairn_types::UnixMillis;
 use super::identity::{has_content_of, source_version};
 use super::{Fate, Planner};
 
-const SETTLE: &str = "Run `cairn migrate settle BUCKET KEY --take source|cairn`";
+const SETTLE: &str = "Choose a side with `cairn migrate settle`";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Conflict {

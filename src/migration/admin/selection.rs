@@ -78,6 +78,13 @@ impl Chosen {
         doubts.into_iter().flatten().map(|doubt| format!("{}: {doubt}", self.name.name.as_str())).collect()
     }
 
+    /// Returns the migration between the same places that is under way.
+    pub(crate) fn running(&self) -> Option<Arc<Migration>> {
+        let present = self.bucket.as_ref()?.migration()?;
+        let is_open = present.ending.is_none() && present.restore.is_none();
+        (is_open && has_same_places(present, &self.migration)).then(|| Arc::clone(present))
+    }
+
     /// Returns the bucket's ended migration, unless another one has begun.
     pub(super) fn last_migration(&self) -> Option<Migration> {
         self.bucket.as_ref().filter(|bucket| bucket.migration().is_none())?.ended_migration()
@@ -155,7 +162,13 @@ impl Selection {
             if let Some(old) = &earlier {
                 inherit(&mut migration, old);
             }
-            chosen.push(Chosen { name, owner: account.id.clone(), bucket, migration, earlier });
+            let mut one = Chosen { name, owner: account.id.clone(), bucket, migration, earlier };
+            // A start is still a repeat after `set --exclude` has added patterns.
+            if let Some(running) = one.running().filter(|running| exclude.iter().all(|it| running.exclude.contains(it)))
+            {
+                one.migration.exclude.clone_from(&running.exclude);
+            }
+            chosen.push(one);
         }
         Ok(chosen)
     }

@@ -129,7 +129,12 @@ impl Settings {
     pub fn obstacle(&self) -> Option<String> {
         let name = self.obstacles.first()?.name();
         let setting = self.list.iter().find(|setting| setting.name == name)?;
-        Some(format!("the {setting}. To start without it, first create the target bucket with its own {name}"))
+        let better =
+            if setting.result == SettingResult::Unknown { " Use a key that may read this setting." } else { "" };
+        Some(format!(
+            "the {}.{better} To start without it, first create the target bucket with its own {name}",
+            setting.to_string().trim_end_matches('.')
+        ))
     }
 
     pub fn notes(&self) -> Vec<String> {

@@ -90,7 +90,7 @@ fn judge(
 fn reservation(setting: &Setting) -> Option<Reservation> {
     let text = match setting.result {
         SettingResult::AtFinish => {
-            format!("from `finish` on, the source's quota of {} refuses further writes", setting.detail)
+            format!("from `finish` on, writes beyond the source's quota of {} are refused", setting.detail)
         }
         SettingResult::NotCopied => format!("the {setting}"),
         _ => return None,
