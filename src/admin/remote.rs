@@ -281,7 +281,7 @@ async fn run(probe: Probe<'_>) -> Result<Probed, AdminError> {
 impl RemoteSettings {
     fn secret(&self) -> Option<&str> {
         let given = self.key.as_ref().map(|key| &key.secret_key).or(self.sas_url.as_ref());
-        given.map(ShownSecret::expose).or(self.credentials_file.as_ref().map(|_| ""))
+        given.map(ShownSecret::expose).or_else(|| self.credentials_file.as_ref().map(|_| ""))
     }
 
     /// Returns `old` with these settings, if the result is valid.

@@ -95,6 +95,7 @@ impl Importer {
             entries: Vec::new(),
             rows: versions.into_iter().map(|version| version.row).collect(),
             tombstones: tombstones.into_iter().map(|tombstone| tombstone.row).collect(),
+            ..KeySides::default()
         })
     }
 
@@ -148,6 +149,9 @@ impl Importer {
     }
 
     pub(crate) fn needs_clues(&self, sides: &KeySides, plan: &KeyPlan) -> bool {
+        if self.migration.restore.is_some() {
+            return self.rules().restore_must_ask(sides);
+        }
         let may_be_undone = |(row, fate)| matches!(fate, &RowFate::Remove) && self.rules().may_be_written_over(row);
         self.is_s3()
             && ((plan.is_claimed && !plan.is_settled())
@@ -170,6 +174,9 @@ impl Importer {
     /// Completes `clues` for every version that is missing here or in conflict, and plans the key with them.
     #[boxed]
     pub(crate) async fn plan_with_clues(&self, sides: &KeySides, mut clues: Clues) -> Result<KeyPlan, ImportError> {
+        if self.migration.restore.is_some() {
+            return self.plan_restore(sides, clues).await;
+        }
         let plan = self.plan(sides);
         let is_open = |at: &usize| {
             let matters = match plan.entries[*at] {

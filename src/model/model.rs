@@ -85,7 +85,8 @@ impl Model {
             moves_at_once: settings.lifecycle_moves,
         });
         cairn_tiers::read_through(&objects, &tier_store);
-        let remotes = Remotes::new(context.clone(), objects.session().clone(), cluster_key.wrapping("remotes"));
+        let remotes =
+            Remotes::new(context.clone(), objects.session().clone(), cluster_key.wrapping("remotes"), cluster);
         let sources = Sources {
             context: context.clone(),
             remotes,

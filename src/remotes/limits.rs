@@ -11,6 +11,12 @@ pub const REMOTES_MAX: usize = 100;
 pub const REMOTE_LIST_AGE_MAX: Duration = Duration::from_secs(1);
 /// Longest URL, key or bucket in the settings of a remote. A SAS URL has up to about 700 bytes.
 pub const REMOTE_TEXT_BYTES_MAX: usize = 4_096;
+/// Age at which a process reads a credentials file again, if it makes a call.
+pub(crate) const CREDENTIALS_AGE_MAX: Duration = Duration::from_secs(1);
+/// Longest wait for that file, which can lie on a network disk.
+pub(crate) const CREDENTIALS_READ_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Longest key or token in that file. AWS's tokens have about 1 KiB, and MinIO's contain a whole policy.
+pub(crate) const CREDENTIAL_BYTES_MAX: usize = 16_384;
 /// Longest check of a remote, for which an operator waits.
 pub const PROBE_WAIT_MAX: Duration = Duration::from_secs(25);
 /// Buckets that a check tries. A key may see buckets that it cannot list, or that lie in other regions.
@@ -62,3 +68,19 @@ pub(crate) const BUCKET_PAGES_MAX: usize = 100;
 /// A throttle collects unused bandwidth for later use, up to the amount for this duration. At a limit of 4 MB/s, it
 /// lets 1 MB pass at once after a pause.
 pub(crate) const THROTTLE_BURST: Duration = Duration::from_millis(250);
+
+/// Share of a bucket's keys or bytes that can go without the operator.
+pub(crate) const LOSS_PERCENT_MAX: u64 = 10;
+
+/// Versions or bytes from which the loss of a single key is no ordinary delete, such as a month of dumps under one name.
+pub(crate) const LOSS_LARGE_VERSIONS: u64 = 10;
+pub(crate) const LOSS_LARGE_BYTES: u64 = 1 << 30;
+
+/// Bytes of MinIO's export of identities, and of each file in it. A user takes about 100 bytes, and a policy 1,000.
+pub const IDENTITY_EXPORT_BYTES_MAX: usize = 32 << 20;
+
+/// Longest answer of MinIO about its servers. It has about 1 KB for each drive.
+pub(crate) const MINIO_INFO_BYTES_MAX: usize = 16 << 20;
+
+/// Longest wait for that answer. MinIO asks all its nodes first, and waits 10 s for one that is down.
+pub(crate) const MINIO_INFO_WAIT_MAX: Duration = Duration::from_secs(15);

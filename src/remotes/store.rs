@@ -11,7 +11,7 @@ use cairn_metadata::{MetadataError, Route, WriterSession};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_s3::auth::SecretKey;
 use cairn_types::record::Record;
-use cairn_types::{CanonicalId, ShardId};
+use cairn_types::{CanonicalId, ClusterId, ShardId};
 use tokio::sync::{Mutex, OnceCell};
 
 use crate::bucket::RemoteBucket;
@@ -46,6 +46,7 @@ struct Shared {
     context: Context,
     session: WriterSession,
     key: KeyRing,
+    cluster: ClusterId,
     root: OnceCell<CanonicalId>,
     /// Locked during a refresh, so that one query serves all callers.
     cache: Mutex<Cache>,
@@ -60,8 +61,13 @@ struct Cache {
 
 impl Remotes {
     /// `key` is derived from the cluster key, and encrypts the secrets.
-    pub fn new(context: Context, session: WriterSession, key: KeyRing) -> Self {
-        Self(Arc::new(Shared { context, session, key, root: OnceCell::new(), cache: Mutex::default() }))
+    pub fn new(context: Context, session: WriterSession, key: KeyRing, cluster: ClusterId) -> Self {
+        Self(Arc::new(Shared { context, session, key, cluster, root: OnceCell::new(), cache: Mutex::default() }))
+    }
+
+    /// Returns the cluster that calls the remotes.
+    pub fn cluster(&self) -> ClusterId {
+        self.0.cluster
     }
 
     /// Returns a remote as it was at most a second ago: the same `Arc` as long as its settings stay the same. The
@@ -84,7 +90,7 @@ impl Remotes {
         let stored = all.into_iter().find(|stored| stored.name == name);
         let stored = stored.ok_or_else(|| RemoteError::Unknown(printable(name)))?;
         let secret = self.secret(&stored)?;
-        let remote = Arc::new(Remote::new(&self.0.context, stored.name, stored.row, secret)?);
+        let remote = Arc::new(Remote::new(&self.0.context, stored.name, stored.row, secret, self.0.cluster)?);
         cache.used.insert(name.to_owned(), Arc::clone(&remote));
         Ok(remote)
     }

@@ -34,7 +34,7 @@ mod quota;
 mod reclaim_backups;
 mod recover;
 mod region;
-mod remote;
+pub(crate) mod remote;
 mod replication;
 mod restore;
 mod role;

@@ -13,9 +13,9 @@ mod directory;
 mod exclusion;
 mod inherited_acl;
 mod logging;
+mod restore;
 mod setting;
 mod subject;
-mod restore;
 mod upstream;
 mod write_rules;
 
@@ -26,8 +26,10 @@ pub use directory::{Buckets, Freshness, Moment, QualifiedName};
 pub use exclusion::checked_exclusions;
 pub use inherited_acl::{inherited_grants, is_private_replica};
 pub use logging::{JournalStart, Logging};
+pub use restore::{BackupRetention, Restore};
 pub use setting::{BucketSetting, LeftBehind};
 pub use subject::subject_of;
-pub use restore::{BackupRetention, Restore};
-pub use upstream::{ENDED_MIGRATION_DOCUMENT, Ending, LockConsent, Migration, ORIGIN_DOCUMENT, Origin, Phase, Upstream};
+pub use upstream::{
+    ENDED_MIGRATION_DOCUMENT, Ending, LockConsent, Migration, ORIGIN_DOCUMENT, Origin, Phase, Upstream,
+};
 pub use write_rules::{admit_version, require_writable, retry_later, unreadable_default};

@@ -52,8 +52,8 @@ def many(minio):
 
 
 def test_the_commands_of_the_manual_move_a_bucket_between_two_servers(own_cairn, tmp_path):
-    def follow(heading):
-        return manual.run(heading, environment=admin_environment(own_cairn))
+    def follow(heading, words="", replace=None):
+        return manual.run(heading, words, replace, admin_environment(own_cairn))
 
     with closing(SmallServer(tmp_path / "old")) as old:
         migrate = Migrate(own_cairn.start())
@@ -61,15 +61,19 @@ def test_the_commands_of_the_manual_move_a_bucket_between_two_servers(own_cairn,
         old.s3().delete_object(Bucket="photos", Key="dog")
         migrate.remote(old, name="old")
 
-        follow("Start a migration")
+        follow("Choose buckets and keys")
         assert keys_of(own_cairn.s3(), "photos") == ["a//b", "cat"]
-        assert "5 of 5 versions, 16 B of 16 B" in follow("Watch a migration")
-        assert "at most 100MiB/s" in follow("Limit, pause or cancel a migration")
+        assert "5 of 5 versions, 16 B of 16 B" in migrate.text("status", "photos", "--wait")
+        assert "at most 100MiB/s" in follow("Limit, pause or cancel")
         filled(old, ["late"], "photos")
-        assert re.search("state +finished", follow("Finish a migration"))
-        expected = contents_of(old, "photos")
-    assert differences(expected, contents_of(own_cairn, "photos")) == []
-    assert migrate.of("photos").finish()["proof"]["equal"]
+        filled(old, ["may"], new_bucket(old, "invoices"))
+        # The remote is stored already, so `from` needs no key pair.
+        follow("Migrate", "finish --all", {"https://minio.internal:9000": f"{old.endpoint} --yes"})
+        expected = {bucket: contents_of(old, bucket) for bucket in ("photos", "invoices")}
+    for bucket, contents in expected.items():
+        assert differences(contents, contents_of(own_cairn, bucket)) == []
+        line = migrate.of(bucket).status()
+        assert (line["state"], line["proof"]["equal"]) == ("finished", True)
 
 
 def test_start_takes_all_buckets_and_a_repeat_adds_only_the_new_ones(migrate, cairn, own_minio):
