@@ -153,7 +153,8 @@ fn the_oracle_detects_a_takeover_that_hides_a_backfill() {
 #[test]
 fn the_oracle_detects_a_restored_migration_that_follows_its_emptied_source() {
     let fits = |script: &doubts::Script| script.undoes(doubts::Step::FinishMigration);
-    is_found_in_doubt(Bug::MigrationResumedByRestore, fits, &["a restored migration follows its source"]);
+    let symptoms = ["gone from every place: migrated/", "a restored migration follows its source"];
+    is_found_in_doubt(Bug::MigrationResumedByRestore, fits, &symptoms);
 }
 
 #[test]
@@ -226,7 +227,7 @@ fn detects_a_pass_that_destroys_a_copy() {
 #[test]
 fn detects_a_migration_that_takes_its_own_cluster_for_the_source() {
     let seeds = misleading::SEEDS.filter(|seed| Namesake::of(*seed) == Namesake::AnotherBucket);
-    is_found_among(seeds, Bug::SourceNotChecked, misleading::watched_run, &["equal is said with a key missing"]);
+    is_found_among(seeds, Bug::SourceNotChecked, misleading::watched_run, &["a key of the source reads as missing"]);
 }
 
 #[test]

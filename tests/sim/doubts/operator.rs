@@ -12,7 +12,7 @@ use cairn_runtime::Instant;
 use cairn_runtime::sim::{Random, log};
 use serde_json::json;
 
-use super::objects::{COLD, DAY, LOGS, MIGRATED, Name, PHOTOS};
+use super::objects::{COLD, DAY, KINDS, LOGS, MIGRATED, Name, PHOTOS};
 use super::script::{CopyStart, Jump, Restart, Step};
 use super::stage::{Side, Stage, TIER};
 use super::{admin, now, repeat, sleep, wait_until};
@@ -110,9 +110,27 @@ impl<'a> Operator<'a> {
         self.stage.refusing.borrow_mut().insert(side);
     }
 
+    /// The bucket's rules expire some copies at once. The operator accepts that finding, and no other.
     async fn finish_migration(&mut self) {
-        admin::<FinishMigration>(&self.stage.east, json!({"bucket": MIGRATED})).await;
-        wait_until("the migration has finished", async || self.stage.migration().await["state"] == "finished").await;
+        let mut order = json!({"bucket": MIGRATED});
+        for attempt in 1.. {
+            admin::<FinishMigration>(&self.stage.east, order.clone()).await;
+            let has_ended = async || {
+                let line = self.stage.migration().await;
+                !line["proof"].is_null() && matches!(line["state"].as_str(), Some("finished" | "following"))
+            };
+            wait_until("finish has ended", has_ended).await;
+            let line = self.stage.migration().await;
+            if line["state"] == "finished" {
+                break;
+            }
+            let proof = &line["proof"];
+            let settings = proof["settings"].as_array().unwrap();
+            let is_expiry = settings.iter().any(|setting| setting["name"] == "lifecycle-expiry");
+            // Each kind of object can add to the finding once, as it grows old.
+            assert!(is_expiry && proof["findings"] == json!([]) && attempt <= KINDS.len(), "finish fails: {proof}");
+            order["accept"] = proof["report"].clone();
+        }
         self.stage.source.empty();
         self.has_emptied_source = true;
         self.stage.check_objects().await;

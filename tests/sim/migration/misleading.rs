@@ -91,10 +91,11 @@ impl Stage {
         // Calls that are under way still reach the source.
         sleep_ms(1_000).await;
         let mut uncopied = self.client("eel-").await;
+        uncopied.read_all().await;
         self.crash_replicators(1).await;
         let line = self.try_to_finish(clients).await;
         let problem = line["problem"].as_str().unwrap_or_default();
-        assert!(line["state"] == "stopped" && problem.contains("leads to this cluster"), "{line}");
+        assert!(line["state"] == "stopped" && problem.contains("leads to this cluster"), "no stop: {line}");
         uncopied.read_all().await;
         uncopied.fail_to_create_all().await;
         clients.push(uncopied);
