@@ -36,8 +36,8 @@ impl Line<'_> {
             // The copy of a key that the listing once hid is dated by a HEAD.
             if listed != when_copied.modified && listed.0 / 1_000 * 1_000 == when_copied.modified.0 {
                 self.note(Outcome::Adjusted, "time in whole seconds");
-            } else if listed > when_copied.modified && !entry.id().is_empty() {
-                // Ceph dates a version anew when its tags or its ACL change. The id and the ETag still name it.
+            } else if listed > when_copied.modified && !entry.id().is_empty() && !entry.is_latest {
+                // Ceph dates a version anew when its tags change, and lists that time once the version is noncurrent.
                 self.note(Outcome::Adjusted, "the source has moved the time since the copy");
             } else if listed != when_copied.modified {
                 self.note(Outcome::Different, "time");
