@@ -1,6 +1,6 @@
 //! The operations that steer a migration.
 
-use cairn_catalog::format::SETTLEMENT_FORMAT;
+use cairn_catalog::format::{HIDDEN_COPIES_FORMAT, SETTLEMENT_FORMAT};
 use cairn_imports::progress::{Division, PassKind, Stage};
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_model::buckets::{Ending, Migration, Phase};
@@ -308,6 +308,10 @@ impl Perform for FinishMigration {
         // A stored order would detach the source whenever the account is enabled, long after this command has failed.
         if attached.is_disabled().await {
             return Err(AdminError::Refused(format!("{PAUSE_REASON}. Enable the account, and finish then")));
+        }
+        // A replicator of release 0.2.0 would not know this choice, and remove the copies.
+        if self.hidden == Some(HiddenChoice::Keep) {
+            by.require_format(HIDDEN_COPIES_FORMAT, "orders to keep hidden copies").await?;
         }
         let mut accept = None;
         if let Some(report) = &self.accept {

@@ -174,7 +174,7 @@ impl Progress {
             Control { held_removals: 0, .. } => None,
             Control { held_removals, hidden, .. } => Some(format!(
                 "the source no longer lists versions of {held_removals} copied keys, with {} bytes. Clients see all \
-                 copies, and none is destroyed. If the source has lost them, mend it: the next pass ends the hold. If \
+                 copies, and no pass removes one. If the source has lost them, mend it: the next pass ends the hold. If \
                  the source was emptied after the move, keep the copies with `cairn migrate finish {bucket} \
                  --keep-hidden`. If the keys must go, hide them with `cairn migrate resume {bucket} --allow-removals`, \
                  or free them for good with `cairn migrate finish {bucket} --yes`",

@@ -289,5 +289,6 @@ def test_in_the_middle_of_an_upgrade_only_finish_destroys_a_copy(own_cairn, mini
     assert (new.names(), arrived(own_cairn, bucket)) == (KEYS[1:], KEYS)
     with refused(503, "ServiceUnavailable"):
         new.put("a", IfNoneMatch="*")
+    assert "need a finished upgrade" in migration.migrate.refusal("finish", bucket, "--keep-hidden")
     assert migration.finish()["proof"]["hidden"]["freed_versions"] == 1
     assert arrived(own_cairn, bucket) == KEYS[1:]
