@@ -54,13 +54,13 @@ enum Answer {
 #[derive(Clone, Copy, Default)]
 struct Shown {
     versions: u64,
-    /// Whether the migration is held, or an earlier `finish` has stopped because of these copies.
+    /// Whether the migration is held.
     needs_choice: bool,
 }
 
 impl Shown {
     fn of(line: &MigrationLine) -> Self {
-        Self { versions: shown_copies(line).versions, needs_choice: line.held_removals > 0 || line.needs_hidden_choice }
+        Self { versions: shown_copies(line).versions, needs_choice: line.held_removals > 0 }
     }
 }
 
@@ -248,7 +248,8 @@ fn failure(line: &MigrationLine, is_unwritten: bool) -> Option<String> {
         ),
         _ if line.needs_hidden_choice => format!(
             "the source no longer has {}, so the migration goes on. Repeat `finish` with --keep-hidden to keep these \
-             copies, or with --yes to free them for good",
+             copies, or with --yes to free them for good. If the source keeps deleting, stop its lifecycle rules, or \
+             first run `cairn migrate resume {bucket} --allow-removals`",
             status::hidden_amount(shown_copies(line))
         ),
         Some(proof) if !state.has_ended() && !state.needs_resume() => format!(

@@ -57,8 +57,8 @@ fn advice(line: &MigrationLine, late: &LateWrites) -> String {
     let options: String = options.map(|option| format!(" {option}")).collect();
     format!(
         "keys that were written at the source after the migration had finished: {}, such as '{}'. Stop the program \
-         that writes there, and fetch them with `cairn migrate start {source} {target}{options} --again --since {}`. Or \
-         add --leave-behind {}",
+         that writes there, and fetch them with `cairn migrate start {source} {target}{options} --again --since {}`. If \
+         Cairn itself replicates there, or these keys shall stay, add --leave-behind {}",
         late.keys,
         late.first_key.as_deref().unwrap_or_default(),
         line.ended.as_deref().unwrap_or_default(),

@@ -39,8 +39,9 @@ pub(super) fn find(client: &SignedClient, matches: &ArgMatches, notes: &mut Vec<
         let listed = client.call(&ListSourceBuckets { remote: name.clone() }).and_then(|listed| {
             let mut moved = lines.iter().filter(|line| remote_of(line) == name).map(source_bucket);
             ensure!(
-                moved.any(|moved| listed.buckets.iter().any(|bucket| bucket == moved)),
-                "the server lists none of the buckets that have moved, so its address may lead elsewhere"
+                moved.any(|moved| listed.buckets.iter().chain(&left_behind).any(|bucket| bucket == moved)),
+                "the server lists none of the buckets that have moved, so its address may lead elsewhere. If you have \
+                 deleted them, name one with --leave-behind"
             );
             Ok(listed)
         });

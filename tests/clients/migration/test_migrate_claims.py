@@ -63,6 +63,14 @@ def test_finish_of_all_does_not_take_another_stores_buckets_for_the_sources(comm
     assert "leads to this cluster" in commands.refusal("finish", "--all")
 
 
+def test_finish_of_all_can_be_repeated_after_the_source_was_cleaned_up(commands, own_minio):
+    commands.start(own_minio, filled(own_minio, 1, "moved"))
+    commands.text("finish", "--all")
+    own_minio.mc("rb", "--force", "old/moved")
+    assert "--leave-behind" in commands.refusal("finish", "--all")
+    commands.text("finish", "--all", "--leave-behind", "moved")
+
+
 def test_a_source_that_is_emptied_before_its_keys_have_arrived_is_not_equal(migrate, minio, proxy):
     bucket = filled(minio, 12)
     with proxy.hold(is_download):

@@ -44,6 +44,15 @@ def test_yes_covers_only_a_hold_that_the_command_has_shown(migrate, cairn, minio
     assert migration.finish("--yes")["removed_versions"] == len(KEYS)
 
 
+def test_yes_frees_a_further_small_loss_once_the_hold_is_lifted(migrate, minio):
+    migration, new = copied(migrate, minio, filled(minio, DUMPS))
+    purge(minio, new.bucket, DUMPS[:10])
+    assert migration.failing("finish")["needs_hidden_choice"]
+    migration.command("resume", "--allow-removals")
+    purge(minio, new.bucket, DUMPS[10:11])
+    assert migration.finish("--yes")["removed_versions"] == 11
+
+
 def test_new_keys_at_the_source_do_not_end_a_hold(migrate, minio):
     migration, new = copied(migrate, minio, filled(minio, KEYS))
     purge(minio, new.bucket, KEYS)
