@@ -160,25 +160,28 @@ struct KeyWalk<'a> {
     histories: &'a dyn Histories,
     names: Walk<'a>,
     stretch: Stretch,
-    has_key: bool,
+    has_name: bool,
 }
 
 impl<'a> KeyWalk<'a> {
     fn new(histories: &'a dyn Histories, request: ListRequest, asks_source: bool) -> Self {
         let names = Walk::of_versions(histories.names(), request, asks_source);
-        Self { histories, names, stretch: Stretch::default(), has_key: false }
+        Self { histories, names, stretch: Stretch::default(), has_name: false }
     }
 
     async fn next(&mut self) -> Result<Found, ThroughError> {
         let pair = match self.names.next().await? {
-            Step::Name(pair) if pair.is_prefix() => return Ok(Found::Prefix(pair)),
-            // A key can cost requests of its own. The first one is always read, so that the listing advances.
-            Step::Name(_) if self.has_key && self.histories.names().is_spent() => return Ok(Found::Spent),
+            Step::Name(pair) if pair.is_prefix() => {
+                self.has_name = true;
+                return Ok(Found::Prefix(pair));
+            }
+            // A key can cost requests of its own. The first name is always read, so that the listing advances.
+            Step::Name(_) if self.has_name && self.histories.names().is_spent() => return Ok(Found::Spent),
             Step::Name(pair) => *pair,
             Step::Spent => return Ok(Found::Spent),
             Step::End => return Ok(Found::End),
         };
-        self.has_key = true;
+        self.has_name = true;
         let key = ObjectKey::parse(pair.name).expect("a walk hands out only valid keys");
         if pair.here.is_some() && self.stretch.until < VersionCursor::after_key(&key) {
             let last = self.names.last_key_before_prefix().and_then(|last| ObjectKey::parse(last.clone()).ok());
