@@ -53,7 +53,8 @@ impl Perform for ImportRemoteIdentities {
         let export = export_in(&archive).map_err(refused)?;
         let root_user = self.root_user.as_deref().unwrap_or(&remote.row.access_key);
         let send = |identity: MinioIdentity| {
-            let (account, dry_run) = (self.account.clone(), self.dry_run);
+            let account = self.account.clone();
+            let dry_run = self.dry_run;
             async move { identity.import(to_change(by, account.as_ref()).await?, dry_run).await }.boxed()
         };
         Ok(RemoteIdentities { is_minio: true, identities: export.import_with(Some(root_user), &send).await? })

@@ -35,7 +35,8 @@ impl Importer {
     /// Fails with `Changed` if either side differs from `sides`. After any failure, the conflict is still reported.
     #[boxed]
     pub async fn settle(&self, permit: &DeletionPermit, sides: &KeySides, remedy: &Remedy) -> Result<(), ImportError> {
-        let (key, mut settlement) = (sides.object_key()?, sides.settlement());
+        let key = sides.object_key()?;
+        let mut settlement = sides.settlement();
         let marker = self.rules().new_marker();
         let written = match remedy.turn {
             Turn::AddCopy | Turn::Replace => sides.object_at_source(),
@@ -97,7 +98,8 @@ impl Importer {
     /// Repeats a client's delete at the source. The write-back cannot, because it may have forgotten the delete.
     #[boxed]
     async fn delete_at_source(&self, entry: &Entry) -> Result<(), ImportError> {
-        let (model, key) = (self.model(), entry.name()?.key);
+        let model = self.model();
+        let key = entry.name()?.key;
         let Some(address) = self.migration().source.as_s3().filter(|_| is_plain_key(key)) else {
             return Err(ImportError::SetAside("the source could read this key as another: delete it there".to_owned()));
         };

@@ -31,7 +31,8 @@ pub(crate) async fn open(
     if found.version().is_marker() {
         return Ok(None);
     }
-    let (size, owner) = (found.version().facts.size, owner_number(model, bucket).await?);
+    let size = found.version().facts.size;
+    let owner = owner_number(model, bucket).await?;
     let key = model.vault().unlock(found.version().meta.encryption.as_ref(), None, Some(owner)).await?;
     let found = found.unlocked(key).map_err(|error| ProofError(error.to_string()))?;
     Ok(Some(found.stream_even_if_archived(0..size).map_err(|error| ProofError(error.to_string())).boxed()))

@@ -118,7 +118,8 @@ impl SecondListing {
         }
         // The client makes the current keys of such a server from its listing of versions.
         if remote.is_some_and(|remote| remote.listing_style() != ListingStyle::Folders) {
-            let (source, migration) = (Arc::clone(self.importer.source()), Arc::clone(self.importer.migration()));
+            let source = Arc::clone(self.importer.source());
+            let migration = Arc::clone(self.importer.migration());
             let keys = SourceKeys::of(Versions::Current, source, migration, self.span.clone(), self.first_page);
             self.current = Current::Running { keys: Box::new(keys), next: None };
         }
@@ -128,7 +129,8 @@ impl SecondListing {
     /// Returns whether the source hides nested keys, and has a key such as `a` above the key `a/b`.
     #[boxed]
     async fn may_be_hidden(&mut self, sides: &KeySides) -> Result<bool, ImportError> {
-        let (source, migration) = (self.importer.source(), self.importer.migration());
+        let source = self.importer.source();
+        let migration = self.importer.migration();
         let Some(name) = str::from_utf8(&sides.key).ok().and_then(|key| migration.source_key(key)) else {
             return Ok(false);
         };

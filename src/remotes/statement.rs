@@ -199,7 +199,8 @@ mod tests {
 
     #[test]
     fn a_page_or_a_bare_200_confirms_no_write_delete_or_read() {
-        let (put, delete) = (Writing::PutObject.statement(), Writing::DeleteObject.statement());
+        let put = Writing::PutObject.statement();
+        let delete = Writing::DeleteObject.statement();
         judge(&put, 200, "etag", "").unwrap();
         judge(&delete, 204, "date", "").unwrap();
         for statement in [&put, &delete, &Reading::GetObject.statement(), &Reading::ListObjects.statement()] {
@@ -250,7 +251,8 @@ mod tests {
     #[test]
     fn a_setting_is_absent_only_by_the_answers_that_it_names() {
         let is_absent = |error: CallError| error.is_unset() || error.is_not_implemented();
-        let (policy, website) = (Reading::Setting(RemoteSetting::Policy), Reading::Setting(RemoteSetting::Website));
+        let policy = Reading::Setting(RemoteSetting::Policy);
+        let website = Reading::Setting(RemoteSetting::Website);
         for (reading, status, code, expected) in [
             (policy, 404, "NoSuchBucketPolicy", true),
             (policy, 501, "NotImplemented", true),

@@ -58,7 +58,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
 
 fn text(line: &MigrationLine) -> String {
     let proof = line.proof.as_ref().map(|proof| format!("{}\n", verify::text(proof))).unwrap_or_default();
-    let (source, bucket) = (printable(&line.source), &line.bucket);
+    let source = printable(&line.source);
+    let bucket = &line.bucket;
     let problem = line.problem.as_ref().map(|problem| format!("problem: {}\n", printable(problem))).unwrap_or_default();
     let is_idle = line.copied_versions == 0 && line.proof.as_ref().is_some_and(|proof| proof.matching == 0);
     let nothing = if is_idle && line.state == MigrationState::Finished { NOTHING_RESTORED } else { "" };

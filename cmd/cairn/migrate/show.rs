@@ -52,7 +52,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
 /// Says that a `finish` or `verify` has ended with findings, or with hidden copies that need a choice.
 fn failed_proof(line: &MigrationLine) -> Option<String> {
     let proof = line.proof.as_ref().filter(|proof| !proof.may_finish() || line.needs_hidden_choice)?;
-    let (bucket, report) = (&line.bucket, &proof.report);
+    let bucket = &line.bucket;
+    let report = &proof.report;
     (!line.state.has_ended()).then(|| {
         format!(
             "the proof of {bucket} has not passed: see s3://{report}. `cairn migrate finish {bucket}` says what to do"

@@ -19,7 +19,8 @@ use crate::rows::{FeedEvent, FeedMark, HeadSummary, TombstoneRow, VersionRow, Ve
 use crate::state::{CatalogRead, ReadError};
 
 pub(super) fn settle<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SettleKey) -> Result<ImportOutcome, Halt> {
-    let (scope, against) = (&command.scope, &command.settlement.against);
+    let scope = &command.scope;
+    let against = &command.settlement.against;
     let mut share = Share::enter(draft, scope)?;
     if command.kept.len() + command.declined.len() > SETTLED_VERSIONS_MAX {
         return refuse(Refusal::OutOfBounds);

@@ -166,7 +166,8 @@ impl<'a> RestoredKey<'a> {
     }
 
     fn fate_of_missing(&self, at: usize) -> Fate {
-        let (entry, key) = (&self.sides.entries[at], &self.sides.key);
+        let entry = &self.sides.entries[at];
+        let key = &self.sides.key;
         match (&entry.kind, ObjectKey::parse(key.clone())) {
             _ if !self.has_place(at) => Fate::Overruled,
             (EntryKind::DeleteMarker, _) if !self.rules.is_versioned => Fate::LeftOut,
@@ -206,7 +207,8 @@ impl Planner<'_> {
     /// Takes the place of the steps of an ordinary migration.
     pub(super) fn plan_restore(&mut self, restore: &Restore) {
         let key = RestoredKey::new(self.rules, restore, self.sides, self.clues);
-        let (mut wanted, twins) = (key.candidates(), key.twins());
+        let mut wanted = key.candidates();
+        let twins = key.twins();
         wanted.truncate(if self.rules.is_versioned { usize::MAX } else { 1 });
         for &at in &wanted {
             self.plan.entries[at] = if twins.contains(&at) { Fate::Echo } else { key.fate_of_missing(at) };
@@ -226,7 +228,8 @@ impl Planner<'_> {
         self.overrule(|new| has_null && new.id == VersionId::Null);
         self.place_copies();
         // The shard gives a key with a tombstone no new latest version.
-        let (has_tombstones, latest) = (!self.sides.tombstones.is_empty(), self.sides.rows.first());
+        let has_tombstones = !self.sides.tombstones.is_empty();
+        let latest = self.sides.rows.first();
         self.overrule(|new| has_tombstones && latest.is_none_or(|latest| latest.order < new.order));
     }
 

@@ -34,7 +34,8 @@ pub(super) async fn change(
     exclude: &[String],
     include: &[String],
 ) -> Result<(), AdminError> {
-    let (name, before) = (attached.name(), attached.migration.exclude.clone());
+    let name = attached.name();
+    let before = attached.migration.exclude.clone();
     if let Some(unknown) = include.iter().find(|pattern| !before.contains(pattern) || exclude.contains(pattern)) {
         let present = if before.is_empty() { "none".to_owned() } else { printable(&before.join("  ")) };
         return Err(AdminError::Invalid(format!(

@@ -67,7 +67,8 @@ impl Perform for NameMigrationKeys {
         by.require_format(NAMED_KEYS_FORMAT, "named keys").await?;
         self.check_size().map_err(AdminError::Invalid)?;
         let attached = named(by, &self.bucket).await?;
-        let (name, migration) = (attached.name(), &attached.migration);
+        let name = attached.name();
+        let migration = &attached.migration;
         let refused = |reason: &str| Err(AdminError::Refused(format!("the migration into {name} {reason}")));
         if !migration.source.is_s3() {
             return refused("has no S3 source, and only such a source hides keys");

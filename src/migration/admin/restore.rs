@@ -63,7 +63,8 @@ impl Perform for RestoreBackup {
     async fn perform(self, by: &Administrator) -> Result<MigrationList, AdminError> {
         by.require_format(BACKUP_RESTORE_FORMAT, "restores from a backup").await?;
         let limits = Limits { bytes: self.bytes_per_second, requests: self.requests_per_second }.checked()?;
-        let (model, mut chosen) = (&by.model, self.choose(by).await?);
+        let model = &by.model;
+        let mut chosen = self.choose(by).await?;
         let notes = check(model, &mut chosen).await?;
         if chosen.bucket.as_ref().is_none_or(|bucket| bucket.migration().is_none()) {
             let target = chosen.bucket.as_ref().map(|bucket| bucket.id);
@@ -176,7 +177,8 @@ async fn check(model: &Model, chosen: &mut Chosen) -> Result<Vec<String>, AdminE
         .bucket
         .is_none()
         .then(|| format!("{} is a new, private bucket. A restore copies no setting", chosen.name.name.as_str()));
-    let (old, new) = (&migration.source_prefix, &migration.prefix);
+    let old = &migration.source_prefix;
+    let new = &migration.prefix;
     let renamed = (old != new).then(|| format!("the backup's key {old}x comes back as {new}x"));
     let notes = created.into_iter().chain(renamed).chain(notes(&backup, bucket, address, &restore)).collect();
     chosen.migration.restore = Some(restore);
@@ -206,7 +208,8 @@ async fn would_loop(
     migration: &Migration,
     backup: &S3Address,
 ) -> Result<bool, AdminError> {
-    let (local_prefix, remote_prefix) = (migration.prefix.as_str(), migration.source_prefix.as_str());
+    let local_prefix = migration.prefix.as_str();
+    let remote_prefix = migration.source_prefix.as_str();
     let inflow = Inflow { remote: &backup.remote, bucket: &backup.bucket, local_prefix, remote_prefix };
     let is_inside = local_prefix != remote_prefix && local_prefix.starts_with(remote_prefix);
     Ok(is_inside && obstacle_to_migration(model.replication(), bucket.id, inflow).await?.is_some())
@@ -237,7 +240,9 @@ impl Backup {
 
 /// Says what comes back, and what does not.
 fn notes(backup: &Backup, bucket: &Bucket, address: &S3Address, restore: &Restore) -> Vec<String> {
-    let (name, settings, rules) = (bucket.access.name.as_str(), &bucket.settings, rules_to(bucket, address));
+    let name = bucket.access.name.as_str();
+    let settings = &bucket.settings;
+    let rules = rules_to(bucket, address);
     let is_flat = backup.is_versioned == Some(false);
     let deletes = match rules.iter().map(Rule::selects_markers).max() {
         Some(false) => format!("deleted keys come back, because the rule of {name} sends no deletes to the backup"),

@@ -175,10 +175,12 @@ impl Settler {
     /// Walks the bucket for a while, as a pass does.
     #[boxed]
     async fn search(&self, after: Option<String>) -> Result<ConflictList, ImportError> {
-        let (clock, prefix) = (&self.attached.model.context().clock, &self.attached.migration.prefix);
+        let clock = &self.attached.model.context().clock;
+        let prefix = &self.attached.migration.prefix;
         let span = KeySpan { after: after.map(Bytes::from), last: None };
         let mut walk = Walk::new(self.importer.clone(), span, PAGE_ENTRIES_MAX);
-        let (mut list, end) = (ConflictList::default(), clock.now() + CONFLICT_SEARCH_STEP);
+        let mut list = ConflictList::default();
+        let end = clock.now() + CONFLICT_SEARCH_STEP;
         while let Some(listed) = walk.next().await? {
             let Ok(key) = ObjectKey::parse(listed.key.clone()) else { continue };
             let plan = self.importer.plan(&listed);
@@ -202,7 +204,8 @@ impl Settler {
         let Attached { model, bucket, .. } = &self.attached;
         let unreadable = |error| ImportError::Outage(format!("cannot read '{}': {error}", shown(key.as_bytes())));
         for StandIn { entry, row, .. } in Vec::from_iter(unproven(plan)) {
-            let (mut own_sum, mut other_sum) = (DigestBuilder::new(0), DigestBuilder::new(0));
+            let mut own_sum = DigestBuilder::new(0);
+            let mut other_sum = DigestBuilder::new(0);
             let own = own_object::open(model, bucket, key.clone(), LookupTarget::Exact(sides.rows[row].order));
             let Some(mut own) = own.await.map_err(unreadable)? else { continue };
             let mut other = match self.importer.source().open(&sides.entries[entry], Extent::Whole).await {

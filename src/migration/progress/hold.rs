@@ -121,7 +121,8 @@ mod tests {
     #[test]
     fn finish_frees_only_the_copies_that_its_order_covers() {
         let fate = |is_held, proved, kind, choice| Leftovers { is_held, counted: 5, proved }.fate(kind, choice);
-        let (freed, kept) = (Some(HiddenFate::Freed), Some(HiddenFate::Kept));
+        let freed = Some(HiddenFate::Freed);
+        let kept = Some(HiddenFate::Kept);
         assert_eq!(fate(false, 5, PassKind::Finish, None), freed);
         assert_eq!(fate(false, 6, PassKind::Finish, None), None);
         assert_eq!(fate(true, 0, PassKind::Finish, None), None);

@@ -124,7 +124,8 @@ mod tests {
         let result = |found: &RemoteQuota, here, target, mut waiting| {
             (judge(found, &of(here), target, &mut waiting).map(|(result, _)| result), waiting)
         };
-        let (plain, waits) = (Target::default(), (Some(SettingResult::AtFinish), Some(of(Some(7)))));
+        let plain = Target::default();
+        let waits = (Some(SettingResult::AtFinish), Some(of(Some(7))));
         assert_eq!(result(&limited, None, plain, None), waits);
         assert_eq!(result(&unreadable, None, plain, Some(of(Some(7)))), waits);
         assert_eq!(result(&RemoteQuota::Unlimited, None, plain, Some(of(Some(7)))), (None, None));

@@ -222,7 +222,8 @@ impl<'a> Report<'a> {
     }
 
     async fn findings(&self) -> Result<Vec<u128>, Unusable> {
-        let (mut digests, mut after) = (Vec::new(), Some(ListPosition::Start));
+        let mut digests = Vec::new();
+        let mut after = Some(ListPosition::Start);
         while let Some(position) = after {
             let (keys, next) = self.list(FINDINGS_FOLDER, position, LISTED_MAX).await?;
             let reads: Vec<_> = keys.into_iter().map(|key| self.findings_in(key)).collect();
@@ -238,7 +239,8 @@ impl<'a> Report<'a> {
 
     #[boxed]
     async fn findings_in(&self, key: ObjectKey) -> Result<Vec<u128>, Unusable> {
-        let (mut digests, mut rest) = (Vec::new(), Vec::new());
+        let mut digests = Vec::new();
+        let mut rest = Vec::new();
         let Some(mut body) = own_object::open(self.model, &self.bucket, key, LookupTarget::Latest).await? else {
             return Ok(digests);
         };
@@ -324,7 +326,8 @@ fn digest_of_line(line: &str) -> Option<u128> {
     let (names, rest) = line.split_once('"')?;
     let (detail, objects) = rest.rsplit_once('"')?;
     let mut cells = names.split(',');
-    let (key, version) = (cells.next()?, cells.next()?);
+    let key = cells.next()?;
+    let version = cells.next()?;
     let (result, detail) = match cells.next()? {
         word if word == Outcome::Accepted.word() => detail.split_once(": ")?,
         word => (word, detail),

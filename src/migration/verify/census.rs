@@ -97,7 +97,8 @@ impl Verifier {
         let (Some(rules), Ok(key)) = (&self.later_rules, ObjectKey::parse(sides.key.clone())) else {
             return Expiring::default();
         };
-        let (plan, id) = (self.importer.plan(sides), self.importer.migration().id);
+        let plan = self.importer.plan(sides);
+        let id = self.importer.migration().id;
         let undone_markers = cairn_imports::Absence::of(sides, &plan).undone_markers;
         let all = sides.rows.iter().cloned().zip(plan.rows).skip(undone_markers);
         let (rows, fates): (Vec<_>, Vec<_>) =

@@ -94,7 +94,8 @@ impl Verifier {
 
     /// Lists the source once more. Returns `None` as soon as its own count moves.
     async fn count_again(&self, remote: &RemoteBucket, count: &BucketCount) -> Result<Option<Listed>, ProofError> {
-        let (source, migration) = (Arc::clone(self.importer.source()), Arc::clone(self.importer.migration()));
+        let source = Arc::clone(self.importer.source());
+        let migration = Arc::clone(self.importer.migration());
         let mut keys = SourceKeys::new(source, migration, KeySpan::default(), PAGE_ENTRIES_MAX);
         let unmoved = OwnCount::Told(count.clone());
         let mut listed = Listed::default();

@@ -39,7 +39,8 @@ impl Verifier {
 
     #[boxed]
     pub(super) async fn totals(&self, tally: &Tally) -> Result<Totals, ProofError> {
-        let (census, mut totals) = (&tally.census, Totals::default());
+        let census = &tally.census;
+        let mut totals = Totals::default();
         let is_complete = census.versions == tally.versions;
         if !is_complete {
             let text =

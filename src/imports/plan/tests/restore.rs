@@ -61,7 +61,8 @@ fn a_marker_from_a_backfill_counts_if_a_version_above_it_does() {
 
 #[test]
 fn the_buckets_own_state_stays_and_each_difference_has_its_reason() {
-    let (old, gone) = (object("a", 10_000), marker("m", 20_000));
+    let old = object("a", 10_000);
+    let gone = marker("m", 20_000);
     for (backup, own, expected) in [
         (vec![old.clone()], old.clone(), None),
         (vec![old.clone()], object("x", 70_000), Some(Kept::OtherContent)),
