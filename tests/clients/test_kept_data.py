@@ -51,7 +51,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
         keep_event_and_website(own_server)
     check_event_and_website(own_server)
     if number > 1:
-        check_migrations(own_server)
+        check_migrations(own_server, is_pinned=number > 2)
         check_oss(own_server)
 
 

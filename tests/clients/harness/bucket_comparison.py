@@ -2,7 +2,7 @@
 
 import hashlib
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from xml.etree import ElementTree
 
@@ -20,10 +20,12 @@ def stored_only(store: Deployment, value: str = "true") -> BaseClient:
     """Returns a client whose ListObjectVersions never asks a source. Unless `value` is `visible`, it shows hidden
     copies too."""
     s3 = store.s3()
-    s3.meta.events.register(
-        "before-call.s3.ListObjectVersions", lambda params, **_: params["headers"].update({"cairn-stored-only": value})
-    )
+    s3.meta.events.register("before-call.s3.ListObjectVersions", asking_no_source(value))
     return s3
+
+
+def asking_no_source(value: str) -> Callable[..., None]:
+    return lambda params, **_: params["headers"].update({"cairn-stored-only": value})
 
 
 def listed_versions(store: Deployment, bucket: str, prefix: str = "") -> Contents:

@@ -14,6 +14,7 @@ import tempfile
 from contextlib import contextmanager
 from pathlib import Path
 
+from .bucket_comparison import asking_no_source
 from .deployment import Cluster, Server
 from .kept_events import keep_event_and_website
 from .kept_identities import IDENTITIES_FILE, keep_identities
@@ -247,6 +248,8 @@ def complete_upload(s3, at, upload):
 
 def describe(s3):
     """Reads every version of every bucket, and returns a description that can be stored as JSON."""
+    # The source of the kept migration is gone, so a merged listing would get 503.
+    s3.meta.events.register("before-call.s3.ListObjectVersions", asking_no_source("true"), unique_id="kept")
     buckets = {bucket["Name"]: describe_bucket(s3, bucket["Name"]) for bucket in s3.list_buckets()["Buckets"]}
     return json.loads(json.dumps(buckets, default=datetime.datetime.timestamp))
 

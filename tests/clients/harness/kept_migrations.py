@@ -6,6 +6,7 @@ import json
 from contextlib import closing
 
 from .accounts import AdminCli
+from .bucket_comparison import stored_only
 from .deployment import Deployment
 from .errors import refused
 from .fault_proxy import FaultProxy
@@ -70,7 +71,7 @@ def keep_origin(store: Deployment, source: Deployment) -> None:
 
 
 def read_through(store: Deployment, **version: str) -> None:
-    s3 = store.s3()
+    s3 = stored_only(store)
     answer = s3.get_object(**version)
     answer["Body"].read()
 
@@ -80,8 +81,9 @@ def read_through(store: Deployment, **version: str) -> None:
     wait_until(has_arrived, f"{version} is stored")
 
 
-def check_migrations(store: Deployment) -> None:
-    """Checks an unpacked server. `describe` has already read the imported versions by their ids."""
+def check_migrations(store: Deployment, *, is_pinned: bool) -> None:
+    """Checks an unpacked server. `describe` has already read the imported versions by their ids. From format 3 on,
+    the migration knows that its source was a MinIO."""
     s3, migrate = store.s3(), Migrate(store)
     ended = migrate.of("migrated").status()
     assert (ended["state"], ended["proof"]["equal"]) == ("finished", True)
@@ -93,6 +95,9 @@ def check_migrations(store: Deployment) -> None:
         new_bucket(remote, "backup")
         # The remote keeps its stored secret.
         AdminCli(store).text("remote", "set", REMOTE, "--endpoint", remote.endpoint)
+        if is_pinned:
+            assert "leads to another store" in migrate.refusal("status", "moving", "--wait")
+            migrate.of("moving").command("resume", "--accept-source")
         assert migrate.of("moving").wait()["requests_per_second_limit"] == 1000
         migrate.of("moving").command("cancel")
         assert objects_in(s3, "moving") == {"copied": BODY, "late": b"late"}

@@ -270,7 +270,7 @@ def test_write_back_of_nested_keys_costs_the_source_no_object(migrate, cairn, s3
     for key in ("a/b", "logs"):
         write(s3, bucket, key, b"1")
     route.wait_for_failures(dict.fromkeys(["a/b", "logs"], "DstKeyNotSupported"))
-    migration.wait()
+    assert "DstKeyNotSupported" in migration.failing("status", "--wait")["problem"]
     assert (route.copies(), history(cairn, bucket)) == (originals, originals | {"a/b": [b"1"], "logs": [b"1"]})
 
 
