@@ -169,13 +169,19 @@ impl<'a> Operator<'a> {
     }
 
     /// Deletes the lost objects, as the manual says. If the report is wrong, the oracle misses an object afterwards.
-    async fn finish_restore(&mut self) {
-        let stage = self.stage;
-        for LostLine { bucket, key, version, .. } in self.check_restore().await {
-            let client = stage.client(Side::East, &bucket);
+    async fn delete_lost(&self, lost: Vec<LostLine>) {
+        for LostLine { bucket, key, version, .. } in lost {
+            let client = self.stage.client(Side::East, &bucket);
             let version = version.expect("the clients leave no upload open");
             assert!(client.delete_version(0, &bucket, (&key, &version)).await.unwrap().is_success());
         }
+    }
+
+    async fn finish_restore(&mut self) {
+        let stage = self.stage;
+        // A suspended migration refuses to delete a version of its source.
+        let (copies, others) = self.check_restore().await.into_iter().partition(|lost| lost.bucket == MIGRATED);
+        self.delete_lost(others).await;
         admin::<FinishRestore>(&stage.east, json!({})).await;
         self.has_unfinished_restore = false;
         sleep(HARM_TIME).await;
@@ -188,6 +194,7 @@ impl<'a> Operator<'a> {
                 false => admin::<ResumeMigration>(&stage.east, json!({"bucket": MIGRATED})).await,
             };
         }
+        self.delete_lost(copies).await;
         self.reclaim().await;
         if self.has_revoked_key {
             if stage.takes_worker_key(Side::East).await == Some(true) {
