@@ -35,8 +35,8 @@ ROLES = ["metadata", "storage", "gateway", "operator"]
 # that cannot be decoded, or names a shard that does not exist.
 UNREADABLE_HEAD, NO_SUCH_SHARD = b"\xff", 9_999
 ROOT_SHARD = 0
-# The length of a storage node's stall. It exceeds `CONNECT_WAIT_MAX` in src/rpc/limits.rs even if a request connects
-# twice, and is well below `FRAGMENT_READ_MAX` in src/objects/limits.rs.
+# The length of a storage node's stall. It exceeds `CONNECT_WAIT_MAX` in src/base/rpc/limits.rs even if a request
+# connects twice, and is well below `FRAGMENT_READ_MAX` in src/data/objects/limits.rs.
 STALL_SECONDS = 5
 
 
@@ -62,13 +62,13 @@ def variants(path, enum):
 
 
 METHODS = documented_rights("Methods")
-COMMAND_TAGS = variants("src/catalog/command/body.rs", "CommandBody")
-QUERY_TAGS = variants("src/catalog/query/mod.rs", "Query")
+COMMAND_TAGS = variants("src/meta/catalog/command/body.rs", "CommandBody")
+QUERY_TAGS = variants("src/meta/catalog/query/mod.rs", "Query")
 
 
 def submit(connection, name, fields=b"", shard=NO_SUCH_SHARD):
     """Sends the command `name` to a metadata node. `fields` maps field tags to values. The tags are the numbers in the
-    command's definition in src/catalog/command/."""
+    command's definition in src/meta/catalog/command/."""
     # Two commands have a number as their body; all others have a record. The type must be correct, because a body of
     # the wrong type fails before the rights are checked.
     fields = 1 if name in ("RaiseFormat", "SetRegionNumber") else fields
@@ -121,9 +121,9 @@ class OpenConnections:
 
 def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
     handled = {"disks/order"}
-    for service, path in (("metadata", "src/metadata/service/handler.rs"), ("storage", "src/storage/handler.rs")):
+    for service, path in (("metadata", "src/meta/metadata/service/handler.rs"), ("storage", "src/data/storage/handler.rs")):
         handled |= {f"{service}/{method}" for method in re.findall(r'"([a-z-]+)" =>', source(path))}
-    assert set(METHODS) == handled == set(re.findall(r'allow\("(.*?)"', source("src/node/rights.rs")))
+    assert set(METHODS) == handled == set(re.findall(r'allow\("(.*?)"', source("src/run/node/rights.rs")))
     assert set(documented_rights("Commands")) == set(COMMAND_TAGS)
     assert set(documented_rights("Queries")) == set(QUERY_TAGS)
 

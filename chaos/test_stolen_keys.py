@@ -184,7 +184,7 @@ def test_a_revoked_key_and_strangers_cannot_use_up_a_server(cluster):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     for server in (cluster.process("metadata-2"), cluster.process("storage-1")):
         method, kept = f"{server['role']}/status", []
-        # A refused peer may keep 16 connections (`REFUSED_CONNECTIONS_MAX` in src/rpc/limits.rs).
+        # A refused peer may keep 16 connections (`REFUSED_CONNECTIONS_MAX` in src/base/rpc/limits.rs).
         for _ in range(16):
             kept.append(connect(server, stolen))
             assert "is revoked" in kept[-1].call(method).refusal

@@ -133,7 +133,7 @@ def main(parts):
     failed += install_sdks() if "sdks" in parts else []
     failed += install_oss_sdks() if "oss" in parts else []
     if {"check", "console"} & set(parts) and shutil.which("npm"):
-        failed += install_javascript(CHECKOUT / "src" / "console", CONSOLE_NPM_DIRECTORY)
+        failed += install_javascript(CHECKOUT / "src" / "operate" / "console", CONSOLE_NPM_DIRECTORY)
     failed += install_keycloak() if "console" in parts and shutil.which("mvn") else []
     if {"core", "cluster", "sdks"} & set(parts):
         failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)

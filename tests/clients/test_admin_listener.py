@@ -77,7 +77,7 @@ def admin_of_each_role(cluster):
 
 def operations():
     """Returns the name of each admin operation in the table of routes."""
-    return set(re.findall(r'POST "/admin/v1/(.*?)"', (REPOSITORY / "src/admin_listener/table.rs").read_text()))
+    return set(re.findall(r'POST "/admin/v1/(.*?)"', (REPOSITORY / "src/operate/admin_listener/table.rs").read_text()))
 
 
 def test_the_table_of_rights_lists_every_operation():

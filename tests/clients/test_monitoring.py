@@ -43,7 +43,7 @@ def test_the_page_of_metrics_is_up_to_date():
 
 
 def test_the_table_lists_exactly_the_metrics_in_the_code():
-    table, used = CHECKOUT / "src/telemetry/metrics/table.rs", set()
+    table, used = CHECKOUT / "src/operate/telemetry/metrics/table.rs", set()
     for path in {*CHECKOUT.glob("src/**/*.rs"), *CHECKOUT.glob("cmd/**/*.rs")} - {table}:
         code = path.read_text().partition("mod tests {")[0]
         used.update(re.findall(r'\(\s*"((?:cairn|process)_\w+)"', code))

@@ -37,7 +37,7 @@ def test_the_metrics_agree_with_the_status(store):
         labels = f'{{disk="{disk["disk"]}",node="{disk["node"]}"}}'
         assert found[f"cairn_disk_capacity_bytes{labels}"] == disk["capacity_bytes"]
     assert all(found[f'cairn_shard_has_leader{{shard="{shard["shard"]}"}}'] == 1 for shard in status["shards"])
-    of_cluster = re.findall(r'"(\w+)" Cluster', (CHECKOUT / "src/jobs/problem.rs").read_text())
+    of_cluster = re.findall(r'"(\w+)" Cluster', (CHECKOUT / "src/meta/jobs/problem.rs").read_text())
     assert len(of_cluster) >= 13 and sum(found[f'cairn_problems{{kind="{kind}"}}'] for kind in of_cluster) == 0
     assert found["cairn_degraded_versions"] == 0
     done = status_check(store)

@@ -1,8 +1,9 @@
 """Compares botocore's description of the S3 API (its "service model") with the names that Cairn knows.
 
-A new SDK version may add operations, headers and parameters. Each of them must appear in `src/s3/operation/` or in a
-list in `src/s3/names.rs`. These lists say whether Cairn reads a name, can safely ignore it ("harmless"), or does not
-implement it ("not built"). If the lists say that Cairn reads a header, the code must really do so.
+A new SDK version may add operations, headers and parameters. Each of them must appear in `src/protocol/s3/operation/`
+or in a list in `src/protocol/s3/names.rs`. These lists say whether Cairn reads a name, can safely ignore it
+("harmless"), or does not implement it ("not built"). If the lists say that Cairn reads a header, the code must really
+do so.
 """
 
 import re
@@ -12,7 +13,7 @@ from pathlib import Path
 import botocore.session
 import pytest
 
-SOURCE = Path(__file__).parents[2] / "src" / "s3"
+SOURCE = Path(__file__).parents[2] / "src" / "protocol" / "s3"
 NAMES = SOURCE / "names.rs"
 HEADER_LISTS = ("HEADERS_READ", "HEADERS_HARMLESS", "HEADERS_NOT_BUILT")
 PARAMETER_LISTS = ("PARAMETERS_READ", "PARAMETERS_OF_OBJECT_READS", "SUB_RESOURCES", "PARAMETERS_NOT_BUILT")
@@ -26,7 +27,7 @@ def lists():
 
 
 def implemented_operations():
-    """Returns the names of the S3 operations that Cairn implements, as found in `src/s3/operation/`."""
+    """Returns the names of the S3 operations that Cairn implements, as found in `src/protocol/s3/operation/`."""
     folder = SOURCE / "operation"
     declared = re.findall(r'OperationName::Api\("(\w+)"\)', "".join(path.read_text() for path in folder.glob("*.rs")))
     table = (folder / "arguments" / "bucket_configuration.rs").read_text()

@@ -1,6 +1,6 @@
 //! Verifies that the simulator's checks can detect bugs. Each test switches on ("plants") a deliberate bug and expects
 //! one of the first few seeds to fail. Bugs that need rare timing are covered by smaller simulations in
-//! `src/repair/tests` and `src/objects/tests`.
+//! `src/data/repair/tests` and `src/data/objects/tests`.
 
 use cairn_runtime::sim::Outcome;
 use cairn_types::planted::Bug;

@@ -99,11 +99,12 @@ fn console_lints(places: &Places) -> Result<()> {
     run(console_tool(places, "biome")?.args(["ci", "--error-on-warnings"]))
 }
 
-/// Installs the tools of `src/console/package.json` in the cache. Returns the command that runs one in `src/console`.
+/// Installs the tools of `src/operate/console/package.json` in the cache. Returns the command that runs one in
+/// `src/operate/console`.
 fn console_tool(places: &Places, name: &str) -> Result<Command> {
     run(python(places)?.args(["tests/clients/install.py", "check"]))?;
     let mut tool = Command::new(places.cache.join("npm-console/node_modules/.bin").join(name));
-    tool.current_dir(places.checkout.join("src/console"));
+    tool.current_dir(places.checkout.join("src/operate/console"));
     Ok(tool)
 }
 

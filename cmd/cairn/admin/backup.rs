@@ -1,5 +1,5 @@
 //! The commands of `cairn admin metadata` that take a backup, and that check and finish a restore. The server's side of
-//! these commands is in `src/admin_listener/procedures/backup.rs`.
+//! these commands is in `src/operate/admin_listener/procedures/backup.rs`.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};

@@ -1,5 +1,5 @@
 //! The S3 operations. Each has one file, which says what access the operation needs and what it does. The file of the
-//! same name in `src/s3/operation/` has its route, its request and its response.
+//! same name in `src/protocol/s3/operation/` has its route, its request and its response.
 //!
 //! Three operations do not implement [`Serve`], because their sender cannot be authenticated from the request's head:
 //! `post_object`, `preflight` and `sts`. `pipeline/dispatch.rs` calls them directly. `website` serves the website port.

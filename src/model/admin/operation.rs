@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::administrator::Administrator;
 use super::error::AdminError;
 
-/// An administrative operation. The implementing type holds the parameters. A row in `src/admin_listener/table.rs`
-/// gives the operation its route.
+/// An administrative operation. The implementing type holds the parameters. A row in
+/// `src/operate/admin_listener/table.rs` gives the operation its route.
 pub trait Perform: DeserializeOwned + Send {
     type Answer: Serialize + DeserializeOwned + Send;
 

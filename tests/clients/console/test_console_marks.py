@@ -112,6 +112,6 @@ def test_a_viewer_is_refused_every_operation_that_does_more_than_read(store):
     name, _ = root_role(store, trusting(user["Arn"]))
     admin_cli(store).call("role", "mark", name, "viewer")
     viewer = Visitor(store.console_url).sign_in(keys, name)
-    operations = re.findall(r'POST "/admin/v1/(.*?)"', (CHECKOUT / "src/admin_listener/table.rs").read_text())
+    operations = re.findall(r'POST "/admin/v1/(.*?)"', (CHECKOUT / "src/operate/admin_listener/table.rs").read_text())
     admitted = {operation.split("/")[-1] for operation in operations if viewer.admin(operation).status != 403}
     assert admitted == {"list", "show", "status", "explain", "storage"}

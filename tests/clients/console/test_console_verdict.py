@@ -61,7 +61,7 @@ def test_a_shard_with_a_learner_has_all_its_members_while_the_learner_is_in_step
 
 
 def test_every_kind_of_problem_has_a_runbook_that_the_manual_has_too():
-    kinds = re.findall(r'^    \w+ "(\w+)" \w+ [\d_]+,$', (CHECKOUT / "src/jobs/problem.rs").read_text(), re.M)
+    kinds = re.findall(r'^    \w+ "(\w+)" \w+ [\d_]+,$', (CHECKOUT / "src/meta/jobs/problem.rs").read_text(), re.M)
     source = (WEB / "pages/cluster/runbooks.js").read_text()
     runbooks = re.findall(r'^  (\w+): \{.*?manual: "(.*?)#(.*?)"', source, re.M | re.S)
     assert kinds and sorted(kinds) == sorted(kind for kind, _, _ in runbooks)

@@ -14,7 +14,7 @@ from .accounts import Keys
 from .deployment import Deployment
 from .places import CACHE, CHECKOUT
 
-WEB = CHECKOUT / "src" / "console" / "web"
+WEB = CHECKOUT / "src" / "operate" / "console" / "web"
 AXE = CACHE / "npm-console" / "node_modules" / "axe-core" / "axe.min.js"
 WAIT_MILLISECONDS = 1_000 * int(os.environ.get("CAIRN_TEST_WAIT_SECONDS", "30"))
 SIZES = {"wide": {"width": 1360, "height": 850}, "narrow": {"width": 360, "height": 740}}

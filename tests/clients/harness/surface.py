@@ -142,7 +142,15 @@ def accepted_values() -> Iterator[Item]:
 
 
 # The folders that define flags and read variables. The releases before 0.2.0 have only the first.
-PROGRAM = ("cmd", *(f"src/{name}" for name in ("cluster", "config", "directories", "dropin", "kubernetes", "process")))
+PROGRAM = (
+    "cmd",
+    "src/run/cluster",
+    "src/operate/config",
+    "src/operate/directories",
+    "src/run/dropin",
+    "src/run/kubernetes",
+    "src/run/process",
+)
 
 
 def rust_code(sources: Path, *folders: str) -> str:
@@ -167,7 +175,7 @@ def takes_flag(command: str, flag: str) -> bool:
 def hidden_flags(sources: Path, commands: set[str]) -> Iterator[Item]:
     """Yields the hidden aliases. A hidden flag that is no alias comes from an earlier release, and is in its list."""
     aliases = set(
-        re.findall(r'(?:\.alias\(|#\[arg\(.*\balias = )"([\w-]+)"', rust_code(sources, *PROGRAM, "src/bench"))
+        re.findall(r'(?:\.alias\(|#\[arg\(.*\balias = )"([\w-]+)"', rust_code(sources, *PROGRAM, "src/run/bench"))
     )
     return (
         Item("flag", command, f"--{name}")
@@ -178,7 +186,9 @@ def hidden_flags(sources: Path, commands: set[str]) -> Iterator[Item]:
 
 
 def routes_in_code(sources: Path) -> Iterator[Item]:
-    for method, path in re.findall(r'^ +([A-Z]+) "(/\S*)",', rust_code(sources, "src/admin_listener"), re.MULTILINE):
+    for method, path in re.findall(
+        r'^ +([A-Z]+) "(/\S*)",', rust_code(sources, "src/operate/admin_listener"), re.MULTILINE
+    ):
         yield Item("route", method, path)
     # Releases up to 0.1.0 have no table of routes.
     code = rust_code(sources, "cmd", "src/gateway/admin")

@@ -8,8 +8,8 @@ use anyhow::Result;
 use super::verdict;
 use crate::places::Places;
 
-/// `src/policy` has dialects of its own, which are the languages of policies. It cannot use `src/s3`.
-const ALLOWED: &[&str] = &["src/s3", "src/gateway/pipeline", "src/policy"];
+/// `src/protocol/policy` has dialects of its own, which are the languages of policies. It cannot use `src/protocol/s3`.
+const ALLOWED: &[&str] = &["src/protocol/s3", "src/gateway/pipeline", "src/protocol/policy"];
 
 pub(crate) fn check(places: &Places) -> Result<()> {
     let mut faults = Vec::new();

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from ..places import CHECKOUT
 
-FOLDER = CHECKOUT / "src/s3/operation"
+FOLDER = CHECKOUT / "src/protocol/s3/operation"
 
 
 @dataclass(frozen=True)
