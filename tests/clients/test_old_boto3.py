@@ -14,7 +14,7 @@ PACKAGES = CACHE / "old-boto3"
 NEED_MORE_THAN_S3 = {"test_cached_buckets.py", "test_guards.py", "test_iam.py"}
 CORE = [entry for entry in CORE_ON_A_CLUSTER if entry.partition("::")[0] not in NEED_MORE_THAN_S3]
 FILES = [*sorted(CORE), "test_tagging.py", "test_lenience.py"]
-FILES_WITH_MANY_CLIENTS = ["test_lifecycle.py", "test_sdks.py"]
+FILES_WITH_MANY_CLIENTS = ["test_round_trips.py", "test_sdks.py"]
 
 # The tests that use parameters which came after boto3 1.34.
 TOO_NEW = [
