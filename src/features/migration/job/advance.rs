@@ -7,7 +7,7 @@ use cairn_sources::OpenSource;
 use cairn_types::record::Record;
 
 use super::Halt;
-use super::worker::{Next, Site, unreadable};
+use super::worker::{MigrationView, Next, unreadable};
 use crate::progress::{Progress, new_pass};
 use crate::settings;
 use crate::verify::{Occasion, Tally};
@@ -37,7 +37,7 @@ enum AfterVerdict {
     GoOn,
 }
 
-impl Site {
+impl MigrationView {
     /// Moves the pass to its next stage.
     #[boxed]
     pub(super) async fn advance(&self, source: &OpenSource, progress: &Progress) -> Result<Next, Halt> {

@@ -40,14 +40,14 @@ impl ClaimedRange {
     /// Returns `None` if another replicator was faster.
     pub(super) async fn claim(turn: Arc<Turn>, progress: &Progress, range: usize) -> Result<Option<Self>, Halt> {
         let (part, division) = (range as u8 + 1, &progress.control.division);
-        let (pass, stage, holder) = (turn.pass.id, turn.pass.stage, turn.site.crew.me);
+        let (pass, stage, holder) = (turn.pass.id, turn.pass.stage, turn.view.crew.me);
         let mut state = RangeState { pass, holder, ..progress.ranges[range].clone() };
         if state.stage != stage {
             state = RangeState { stage, cursor: None, is_done: false, walked: Amount::default(), ..state };
             state.bookmark.clear();
             state.removed_keys = 0;
         }
-        let version = match turn.site.ledger().put(part, progress.version_of(part), state.encode()).await {
+        let version = match turn.view.ledger().put(part, progress.version_of(part), state.encode()).await {
             Err(MetadataError::Refused(Refusal::VersionDiffers(_))) => return Ok(None),
             stored => stored?,
         };
@@ -115,7 +115,7 @@ impl ClaimedRange {
             }
         }
         if state != self.state {
-            self.version = turn.site.ledger().put(self.part, self.version, state.encode()).await?;
+            self.version = turn.view.ledger().put(self.part, self.version, state.encode()).await?;
             self.count(&state);
             self.state = state;
         }
@@ -131,7 +131,7 @@ impl ClaimedRange {
             ("copied", copied.versions),
             ("removed", new.removed_versions - old.removed_versions),
         ] {
-            self.turn.site.crew.pass.count(outcome, versions);
+            self.turn.view.crew.pass.count(outcome, versions);
             metrics::counter!("cairn_migration_versions_total", "outcome" => outcome).increment(versions);
         }
         for (kind, keys) in [

@@ -11,7 +11,7 @@ use cairn_sources::S3Address;
 
 use super::Halt;
 use super::step::Duty;
-use super::worker::Site;
+use super::worker::MigrationView;
 use crate::identity::{self, Sighting, Verdict, is_astray, judge};
 use crate::limits::{SOURCE_CHECK_PAUSE, TROUBLED_SOURCE_CHECK_PAUSE};
 use crate::progress::Progress;
@@ -59,7 +59,7 @@ fn reaction(verdict: Verdict, pin: Option<&StorePin>, endpoint: &str) -> Reactio
     }
 }
 
-impl Site {
+impl MigrationView {
     /// Fails with `Overtaken` if the migration is stopped, or has got a new pin. Safe to cancel.
     #[boxed]
     pub(super) async fn check_source(&self, pass: &PassState) -> Result<(), Halt> {

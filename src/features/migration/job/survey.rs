@@ -32,13 +32,13 @@ async fn survey(turn: &Turn, mut division: Division) -> Result<(), Halt> {
     }
     let span = KeySpan { after: division.surveyed.as_ref().map(|mark| mark.key.clone()), last: None };
     let mut keys = SourceKeys::new(Arc::clone(source), Arc::clone(migration), span, PAGE_ENTRIES_MAX);
-    let (wanted, mut due) = ((WALKS_PER_TURN + 1) * turn.site.crew.members, turn.clock().now());
+    let (wanted, mut due) = ((WALKS_PER_TURN + 1) * turn.view.crew.members, turn.clock().now());
     while let Some(sides) = keys.next().await? {
         count(&mut division, turn.relative(&sides.key), amount_of(migration, &sides.entries));
         if !keys.is_at_end_of_page() {
             continue;
         }
-        for _ in turn.site.ledger().read().await?.open_ranges().len()..wanted {
+        for _ in turn.view.ledger().read().await?.open_ranges().len()..wanted {
             cut_early(&mut division, wanted);
         }
         if division.ends.len() > stored.ends.len() || turn.clock().now() >= due {
@@ -61,7 +61,7 @@ async fn store(turn: &Turn, stored: &mut Division, new: &Division, total: Option
             (progress.control.division, progress.control.total) = (new.clone(), total.or(progress.control.total));
         }
     };
-    let progress = turn.site.change_in(&turn.pass, &replace).await?;
+    let progress = turn.view.change_in(&turn.pass, &replace).await?;
     turn.wake.notify_one();
     if progress.control.division == *new { Ok(()) } else { Err(Halt::Overtaken) }
 }

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::range::ClaimedRange;
 use super::witness::Witness;
-use super::worker::Site;
+use super::worker::MigrationView;
 use super::{Halt, survey};
 use crate::limits::{
     BUSY_LOOK_PAUSE, BYTES_PER_TURN, KEYS_PER_TURN, LARGE_KEYS_PER_TURN, LIMITED_LARGE_KEYS_PER_TURN, TURN,
@@ -28,7 +28,7 @@ use crate::task::{Task, spawn};
 use crate::verify::Verifier;
 
 pub(super) struct Turn {
-    pub(super) site: Site,
+    pub(super) view: MigrationView,
     pub(super) pass: PassState,
     pub(super) importer: Importer,
     /// Set in the stages that compare.
@@ -57,16 +57,16 @@ pub(super) struct TurnEnd {
 type Running = FuturesUnordered<Task<(), Halt>>;
 
 impl Turn {
-    pub(super) async fn new(site: Site, source: OpenSource, pass: PassState) -> Result<Arc<Self>, Halt> {
-        let importer = site.importer(&source).await?;
-        let verifier = pass.stage.compares().then(|| site.verifier(importer.clone(), &pass)).transpose()?;
+    pub(super) async fn new(view: MigrationView, source: OpenSource, pass: PassState) -> Result<Arc<Self>, Halt> {
+        let importer = view.importer(&source).await?;
+        let verifier = pass.stage.compares().then(|| view.verifier(importer.clone(), &pass)).transpose()?;
         // Under a limit, only a second's work is in flight. Otherwise many keys would crawl, and none would end.
-        let rates = site.rates();
+        let rates = view.rates();
         let keys = rates.requests_per_second.map_or(KEYS_PER_TURN, |rate| rate.get().clamp(2, KEYS_PER_TURN));
         let bytes = rates.bytes_per_second.map_or(BYTES_PER_TURN, |rate| rate.get().min(BYTES_PER_TURN));
         let large_keys = (LARGE_KEYS_PER_TURN * bytes / BYTES_PER_TURN).max(LIMITED_LARGE_KEYS_PER_TURN);
         Ok(Arc::new(Self {
-            site,
+            view,
             pass,
             importer,
             verifier,
@@ -84,7 +84,7 @@ impl Turn {
     }
 
     pub(super) fn clock(&self) -> &Clock {
-        self.site.crew.clock()
+        self.view.crew.clock()
     }
 
     /// Waits until one more key with `bytes` may be in flight.
@@ -112,7 +112,7 @@ impl Turn {
     pub(super) async fn run(self: Arc<Self>, progress: Progress) -> Result<TurnEnd, Halt> {
         let mut running = Running::new();
         self.share_limits(&progress);
-        if progress.control.leader == self.site.crew.me && !progress.control.division.is_complete {
+        if progress.control.leader == self.view.crew.me && !progress.control.division.is_complete {
             let survey = survey::run(Arc::clone(&self), progress.control.division.clone());
             running.push(spawn("migration survey", Box::pin(survey)));
         }
@@ -125,7 +125,7 @@ impl Turn {
 
     /// Claims ranges as walks become free, and watches for a reason to end.
     async fn supervise(self: &Arc<Self>, mut progress: Progress, running: &mut Running) -> Result<(), Halt> {
-        let (crew, clock, attached) = (&self.site.crew, self.clock(), &self.site.attached);
+        let (crew, clock, attached) = (&self.view.crew, self.clock(), &self.view.attached);
         let (walks, mut taken) = (Arc::new(Semaphore::new(WALKS_PER_TURN)), BTreeSet::new());
         let (turns, began) = (crew.turns_of(&attached.migration.source), clock.now());
         loop {
@@ -144,7 +144,7 @@ impl Turn {
                 Either3::First(Some(result)) => result?,
                 Either3::Second(()) | Either3::Third(()) => {}
             }
-            progress = self.site.look().await?;
+            progress = self.view.look().await?;
             if !progress.is_at(&self.pass) || progress.control.stopped.is_some() || crew.is_outdated(attached) {
                 return Err(Halt::Overtaken);
             }
@@ -160,20 +160,20 @@ impl Turn {
 
     /// Divides the operator's limits among the replicators that call the source now.
     fn share_limits(&self, progress: &Progress) {
-        let me = self.site.crew.me;
+        let me = self.view.crew.me;
         let surveyor = (!progress.control.division.is_complete).then_some(progress.control.leader);
         let holders = progress.open_ranges().into_iter().map(|(_, holder)| holder).chain(surveyor).chain([me]);
         let sharers: BTreeSet<_> = holders.filter(|holder| holder.epoch == me.epoch).collect();
-        self.source.set_limits(self.site.rates(), sharers.len());
+        self.source.set_limits(self.view.rates(), sharers.len());
     }
 
     /// Stores the error of a failing key, or withdraws this replicator's problem once the work advances again.
     async fn show_failures(&self, progress: &Progress) -> Result<(), Halt> {
         let failure = self.failing.lock().values().next().cloned();
         match (failure, &progress.control.problem) {
-            (Some(failure), None) => self.site.report(&Halt::Failed(failure)).await,
-            (None, Some((by, _))) if *by == self.site.crew.me && self.has_advanced.load(Ordering::Relaxed) => {
-                self.site.change_in(&self.pass, &|progress| progress.control.problem = None).await?;
+            (Some(failure), None) => self.view.report(&Halt::Failed(failure)).await,
+            (None, Some((by, _))) if *by == self.view.crew.me && self.has_advanced.load(Ordering::Relaxed) => {
+                self.view.change_in(&self.pass, &|progress| progress.control.problem = None).await?;
             }
             _ => {}
         }

@@ -56,7 +56,7 @@ pub(super) enum Next {
 
 /// A worker's view of its migration under one configuration of the bucket.
 #[derive(Clone)]
-pub(super) struct Site {
+pub(super) struct MigrationView {
     pub(super) crew: Arc<Crew>,
     pub(super) attached: Attached,
 }
@@ -83,7 +83,7 @@ impl Worker {
             let is_same = |found: &Attached| started.is_none_or(|started| started == found.migration.started);
             let Some(attached) = found.filter(is_same) else { break };
             known = Some(attached.clone());
-            self.work(&Site { crew: Arc::clone(&crew), attached }).await;
+            self.work(&MigrationView { crew: Arc::clone(&crew), attached }).await;
         }
         if let Some(known) = known {
             crew.pass.clear_bucket(&known.name());
@@ -91,11 +91,11 @@ impl Worker {
     }
 
     /// Takes steps until the bucket must be read again.
-    async fn work(&mut self, site: &Site) {
-        let crew = &site.crew;
+    async fn work(&mut self, view: &MigrationView) {
+        let crew = &view.crew;
         loop {
-            let pause = match self.step(site).await {
-                Ok(Next::Now) if !crew.is_outdated(&site.attached) => continue,
+            let pause = match self.step(view).await {
+                Ok(Next::Now) if !crew.is_outdated(&view.attached) => continue,
                 Ok(Next::Now | Next::AfterReload) => return,
                 Ok(Next::After(pause)) => {
                     self.failures = 0;
@@ -103,7 +103,7 @@ impl Worker {
                 }
                 Err(Halt::Overtaken) => return crew.clock().sleep(RETRY_PAUSE_FIRST).await,
                 Err(halt) => {
-                    site.report(&halt).await;
+                    view.report(&halt).await;
                     self.failures = self.failures.saturating_add(1);
                     retry_pause(self.failures)
                 }
@@ -111,30 +111,30 @@ impl Worker {
             self.turn = None;
             let shared = LOOK_PAUSE_PER_BUCKET * crew.listed.lock().len() as u32;
             crew.clock().sleep_about(pause.max(shared)).await;
-            if crew.is_outdated(&site.attached) {
+            if crew.is_outdated(&view.attached) {
                 return;
             }
         }
     }
 
     #[boxed]
-    async fn step(&mut self, site: &Site) -> Result<Next, Halt> {
-        let Site { crew, attached } = site;
-        let progress = site.look().await?;
+    async fn step(&mut self, view: &MigrationView) -> Result<Next, Halt> {
+        let MigrationView { crew, attached } = view;
+        let progress = view.look().await?;
         if attached.migration.is_suspended() {
             return Ok(Next::After(LOOK_PAUSE));
         }
         let now = crew.clock().wall();
         if let Some(work) = step::phase_work(&attached.migration, &progress.control.pass, now) {
-            return site.follow_phase(work).await;
+            return view.follow_phase(work).await;
         }
         if step::rest(&attached.migration, &progress, now).is_some() {
-            return self.rest(site, &progress).await;
+            return self.rest(view, &progress).await;
         }
-        if !site.may_work().await? {
+        if !view.may_work().await? {
             return Ok(Next::After(LOOK_PAUSE));
         }
-        let Some(source) = self.open_source(site).await? else { return Ok(Next::After(LOOK_PAUSE)) };
+        let Some(source) = self.open_source(view).await? else { return Ok(Next::After(LOOK_PAUSE)) };
         let Some(duty) = step::duty(&progress, crew.me) else { return Ok(Next::After(BUSY_LOOK_PAUSE)) };
         if self.turn.is_none() {
             self.turn = Some(crew.turns_of(&attached.migration.source).take().await);
@@ -143,40 +143,40 @@ impl Worker {
         }
         let pass = progress.control.pass.clone();
         if progress.control.leader == crew.me && is_check_due(&progress.control, duty, self.checked_pass) {
-            site.check_source(&pass).await?;
+            view.check_source(&pass).await?;
             self.checked_pass = pass.id;
         }
         match duty {
-            Duty::TakeLead => site.take_lead().await?,
+            Duty::TakeLead => view.take_lead().await?,
             Duty::Walk => {
-                let turn = Turn::new(site.clone(), source, pass.clone()).await?;
-                let Either::Left(end) = select(turn.run(progress), site.watch_source(&pass)).await;
+                let turn = Turn::new(view.clone(), source, pass.clone()).await?;
+                let Either::Left(end) = select(turn.run(progress), view.watch_source(&pass)).await;
                 if end?.was_cut_short {
                     self.turn = None;
                 }
             }
-            Duty::Advance => return site.advance(&source, &progress).await,
+            Duty::Advance => return view.advance(&source, &progress).await,
         }
         Ok(Next::Now)
     }
 
     /// Waits. If a wrong store has answered at the source's address, one replicator keeps looking for the right one.
-    async fn rest(&mut self, site: &Site, progress: &Progress) -> Result<Next, Halt> {
-        let now = site.crew.clock().now();
-        let is_due = self.next_search.is_none_or(|due| now >= due) && site.crew.pass.owns(self.bucket);
-        if is_due && awaits_source(&site.attached.migration, &progress.control) && site.may_work().await? {
+    async fn rest(&mut self, view: &MigrationView, progress: &Progress) -> Result<Next, Halt> {
+        let now = view.crew.clock().now();
+        let is_due = self.next_search.is_none_or(|due| now >= due) && view.crew.pass.owns(self.bucket);
+        if is_due && awaits_source(&view.attached.migration, &progress.control) && view.may_work().await? {
             self.next_search = Some(now + TROUBLED_SOURCE_CHECK_PAUSE);
             // An outage adds nothing to the reason of the stop.
-            let _ = site.check_source(&progress.control.pass).await;
+            let _ = view.check_source(&progress.control.pass).await;
             return Ok(Next::AfterReload);
         }
         Ok(Next::After(LOOK_PAUSE))
     }
 
     /// Returns `None` if only other replicators can read the source.
-    async fn open_source(&mut self, site: &Site) -> Result<Option<OpenSource>, Halt> {
+    async fn open_source(&mut self, view: &MigrationView) -> Result<Option<OpenSource>, Halt> {
         // The URL of a list can get a new signature.
-        let address = &site.attached.migration.source;
+        let address = &view.attached.migration.source;
         self.source.take_if(|(opened, _)| opened != address);
         if self.source.is_none() {
             match self.crew.model.sources().open(address) {
@@ -185,7 +185,7 @@ impl Worker {
                     if self.crew.members > 1 {
                         self.crew.clock().sleep(LEADER_WAIT).await;
                     }
-                    if site.look().await?.control.leader.epoch != self.crew.me.epoch {
+                    if view.look().await?.control.leader.epoch != self.crew.me.epoch {
                         return Err(Halt::Failed(format!("no replicator can read the source: {error}")));
                     }
                 }
@@ -195,7 +195,7 @@ impl Worker {
     }
 }
 
-impl Site {
+impl MigrationView {
     pub(super) fn ledger(&self) -> Ledger<'_> {
         Ledger { epoch: self.crew.me.epoch, ..self.attached.ledger() }
     }
