@@ -4,7 +4,7 @@
 #   make test    install what is missing, run the tests that CI runs: a proof of every feature
 #   make test-all [ONLY=part] [SEED=n] [FORM=full]   every test, or some parts of them (docs/internals/testing.md)
 #   make check   formatting, lints, layers, licences, documents; changes nothing
-#   make fix     the only command that edits sources: formatting and lint fixes
+#   make fix     the only command that edits sources: formatting, lint fixes, the code of proto/
 #   make sim SEED=n          one seed of the simulator
 #   make sim-meta SEED=n     one seed twice, logs compared
 #   make s3 [FORM=full]      the client suites alone

@@ -6,11 +6,11 @@ use anyhow::{Result, bail};
 
 use crate::checks::{claims, dialect, documents, layers, licences, module_names};
 use crate::command::{cargo, is_installed, run};
-use crate::packages;
 use crate::places::Places;
 use crate::python::Environment;
 use crate::rocksdb::RocksDb;
 use crate::stage::Stages;
+use crate::{packages, proto};
 
 /// Runs every check, even after one has failed, so that one run shows everything that needs fixing.
 pub(crate) fn check(places: &Places) -> Result<()> {
@@ -135,9 +135,10 @@ pub(crate) fn documentation(places: &Places) -> Result<()> {
     run(doc.env("RUSTDOC", places.checkout.join("xtask/rustdoc-wrapper")).env("RUSTDOCFLAGS", "--deny warnings"))
 }
 
-/// Formats the sources, and applies the automatic fixes of ruff, clippy and Biome.
+/// Generates the code of `proto/`, formats the sources, and applies the automatic fixes of ruff, clippy and Biome.
 pub(crate) fn fix(places: &Places) -> Result<()> {
     packages::ensure_build()?;
+    proto::fix(places)?;
     run(ruff_command(places)?.args(["check", "--no-cache", "--fix", "--exit-zero"]))?;
     run(ruff_command(places)?.args(["format", "--no-cache"]))?;
     let mut clippy = compiler(places)?;

@@ -16,6 +16,7 @@ mod licences;
 mod package;
 mod packages;
 mod places;
+mod proto;
 mod python;
 mod rocksdb;
 mod run;
@@ -40,7 +41,7 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   test                             install missing tools, run the tests that CI runs
   test-all [--only PART,…]         run every test, or some parts of them; takes the options of chaos
   check                            check formatting, lints, layers, licences, documentation; changes nothing
-  fix                              fix formatting and lints
+  fix                              fix formatting and lints, generate the code of proto/
   sim [--seed N]                   run the simulator with one seed
   sim-meta [--seed N]              run one seed twice, compare the logs
   s3                               run the client suites only; takes the options of chaos

@@ -13,5 +13,6 @@ pub use server::serve_grpc;
 
 #[allow(unreachable_pub, clippy::all, reason = "generated from proto/")]
 mod proto {
-    tonic::include_proto!("cairn.rpc.v1");
+    // `make fix` writes this file.
+    include!("cairn.rpc.v1.rs");
 }
