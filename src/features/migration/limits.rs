@@ -67,7 +67,8 @@ pub(crate) const KEYS_PER_TURN: u64 = 64;
 /// Bytes of the keys in flight in one turn.
 pub(crate) const BYTES_PER_TURN: u64 = 256 << 20;
 
-/// A key counts with at most this fraction of those bytes, because a large body is streamed.
+/// A key counts with at most this fraction of those bytes, because a large body is streamed. With 16 or 32, a
+/// migration on one machine is no faster: large objects wait for the disk.
 pub(crate) const LARGE_KEYS_PER_TURN: u64 = 8;
 
 /// The same under a limit of bandwidth. More large bodies would only lose more bytes at a restart.

@@ -1,5 +1,5 @@
 //! A load generator for any S3 endpoint, and the benchmarks that measure Cairn's own performance
-//! (`docs/reference/benchmarks.md`).
+//! (`docs/internals/benchmarks.md`).
 //!
 //! # Invariants
 //! In an open loop (a fixed request rate), the latency of an operation is measured from its scheduled start, even if it

@@ -1,4 +1,4 @@
-//! Measures the cost of access logs against its goal (docs/reference/benchmarks.md).
+//! Measures the cost of access logs against its goal (docs/internals/benchmarks-features.md).
 
 use std::fs;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Measures SelectObjectContent against its goals (docs/reference/benchmarks.md).
+//! Measures SelectObjectContent against its goals (docs/internals/benchmarks-features.md).
 
 use std::fs::{self, File};
 use std::io::Write;

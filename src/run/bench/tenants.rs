@@ -1,4 +1,4 @@
-//! Measures rate limits and metering against their goals (docs/reference/benchmarks.md).
+//! Measures rate limits and metering against their goals (docs/internals/benchmarks-features.md).
 
 use std::path::Path;
 use std::time::Duration;

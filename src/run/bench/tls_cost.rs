@@ -1,4 +1,4 @@
-//! Measures the cost of TLS (docs/reference/benchmarks.md).
+//! Measures the cost of TLS (docs/internals/benchmarks-features.md).
 //!
 //! Each load runs once without TLS and once with TLS, which gives a pair of rows. TLS on the S3 port is measured on
 //! `cairn server`, which has no connections between processes. TLS between processes is measured on a cluster whose S3

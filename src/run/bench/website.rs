@@ -1,4 +1,5 @@
-//! Compares a GET on the website port with an anonymous GET on the S3 port (docs/reference/benchmarks.md).
+//! Compares a GET on the website port with an anonymous GET on the S3 port
+//! (docs/internals/benchmarks-features.md).
 
 use std::fs;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 """Compares the CPU time of Cairn with that of MinIO and SeaweedFS, and with the machine's floor.
 
-Run `python -m peers.bench` in tests/clients. docs/reference/benchmarks-peers.md has the method."""
+Run `python -m peers.bench` in tests/clients. docs/internals/benchmarks.md has the method."""
 
 import argparse
 import json

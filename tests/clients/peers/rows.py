@@ -67,7 +67,7 @@ class Costs:
 
 
 def floor_of(row: Row, form: Form, costs: Costs) -> float:
-    """Returns the CPU seconds of one operation at best. docs/reference/benchmarks-peers.md explains the terms."""
+    """Returns the CPU seconds of one operation at best. docs/internals/benchmarks.md explains the terms."""
     is_inline = row.size <= INLINE_BYTES_MAX
     if row.workload == "put":
         client_bytes = row.size

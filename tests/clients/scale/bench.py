@@ -1,6 +1,6 @@
 """Measures how CPU time and memory change at ten times the usual connections, object size and number of keys.
 
-Run `python -m scale.bench` in tests/clients. docs/reference/benchmarks-scale.md has the method."""
+Run `python -m scale.bench` in tests/clients. docs/internals/benchmarks.md has the method."""
 
 import argparse
 import itertools

@@ -1,4 +1,5 @@
-//! Measures how long a stop, a failover and a change of credentials take (docs/reference/benchmarks.md).
+//! Measures how long a stop, a failover and a change of credentials take
+//! (docs/internals/benchmarks-features.md).
 //!
 //! Tests check that these things happen, but a busy machine would break a limit on their time. So the times are
 //! measured here. A wrong outcome is an error; a time above the promise is only printed.

@@ -1,4 +1,4 @@
-//! Measures notification rules against their goals (docs/reference/benchmarks.md).
+//! Measures notification rules against their goals (docs/internals/benchmarks-features.md).
 
 mod webhook;
 

@@ -1,5 +1,5 @@
 //! Measures the CPU time of the work that no S3 server can avoid: hashes, parity, the cipher, sockets and the disk.
-//! `docs/reference/benchmarks-peers.md` says how these costs add up to the floor of one request.
+//! `docs/internals/benchmarks.md` says how these costs add up to the floor of one request.
 
 use std::fs;
 use std::path::Path;

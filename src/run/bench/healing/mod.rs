@@ -1,4 +1,4 @@
-//! Measures how a server heals (docs/reference/benchmarks.md).
+//! Measures how a server heals (docs/internals/benchmarks-features.md).
 //!
 //! The benchmark stores objects in a server with eight disks. The server loses one disk while it is idle, and another
 //! one under load. Then it gets a new disk. At least six disks are left at all times, so the geometry stays 4 + 2.

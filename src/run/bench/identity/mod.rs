@@ -1,4 +1,4 @@
-//! Measures tokens, groups and transit keys against their goals (docs/reference/benchmarks.md).
+//! Measures tokens, groups and transit keys against their goals (docs/internals/benchmarks-features.md).
 
 mod credentials;
 mod transit;

@@ -1,4 +1,5 @@
-//! Measures the cost of lifecycle rules (docs/reference/benchmarks.md). Each row is a ratio of two figures of one run.
+//! Measures the cost of lifecycle rules (docs/internals/benchmarks-features.md).
+//! Each row is a ratio of two figures of one run.
 
 mod actions;
 mod bucket;

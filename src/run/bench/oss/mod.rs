@@ -1,4 +1,4 @@
-//! Measures the OSS dialect and image processing against their goals (docs/reference/benchmarks-oss.md).
+//! Measures the OSS dialect and image processing against their goals (docs/internals/benchmarks-features.md).
 
 mod dialects;
 mod images;

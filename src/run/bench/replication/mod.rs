@@ -1,4 +1,4 @@
-//! Measures replication between two servers (docs/reference/benchmarks.md).
+//! Measures replication between two servers (docs/internals/benchmarks-features.md).
 //!
 //! The result is a table. Each row of the table is measured with its own bucket, which is replicated in one direction:
 //! from the source to the destination.
