@@ -55,7 +55,9 @@ fn role_command(role: Role) -> Command {
         Role::Metadata => "Runs a metadata node. A new one waits for `cairn cluster init`",
         Role::Storage => "Runs a storage node, which keeps the fragments of objects on its disks",
         Role::Gateway => "Runs a gateway, which serves S3",
-        Role::Replicator => "Runs a replicator, which does the work of replication, lifecycle rules and tiers",
+        Role::Replicator => {
+            "Runs a replicator, for replication, events, journals, lifecycle rules, inventories, tiers and migrations"
+        }
     };
     let keys = keys_of(role).filter(|key| key.has_flag(role));
     let flags = match role {

@@ -65,7 +65,7 @@ gateway:
   config: {}
   resources: {requests: {cpu: 250m}, limits: {memory: 1Gi}}
 
-# Replicators do the work of replication, events, journals, lifecycle rules, inventories and tiers.
+# Replicators do the work of replication, events, journals, lifecycle rules, inventories, tiers and migrations.
 replicator:
   replicas: 1  # a second one takes over within seconds, and shares the work
   config: {}
