@@ -1,6 +1,6 @@
 //! The steps that compute each pixel from several others. All of them take premultiplied colours.
 
-use fast_image_resize::images::{TypedImage, TypedImageRef};
+use fast_image_resize::images::TypedImage;
 use fast_image_resize::pixels::U8x4;
 use fast_image_resize::{FilterType, ResizeAlg, ResizeOptions, Resizer};
 
@@ -35,12 +35,13 @@ impl Window {
     }
 }
 
-pub(crate) fn resize(picture: &Picture, window: Window, size: Size) -> Picture {
+pub(crate) fn resize(mut picture: Picture, window: Window, size: Size) -> Picture {
     let options = ResizeOptions::new().resize_alg(ResizeAlg::Convolution(FilterType::Lanczos3)).use_alpha(false);
     let options = options.crop(window.left, window.top, window.width, window.height);
     let mut resized = Picture::transparent(size);
     let Size { width, height } = picture.size;
-    let from = TypedImageRef::<U8x4>::from_buffer(width, height, picture.pixels.as_flattened());
+    // The resizer's own buffer is a `TypedImage`. A `TypedImageRef` here would have its kernels compiled twice.
+    let from = TypedImage::<U8x4>::from_buffer(width, height, picture.bytes_mut());
     let to = TypedImage::<U8x4>::from_buffer(size.width, size.height, resized.bytes_mut());
     let (from, mut to) = from.ok().zip(to.ok()).expect("a picture has the pixels of its size");
     Resizer::new().resize_typed(&from, &mut to, &options).expect("the window lies in the picture");

@@ -236,7 +236,7 @@ impl Step {
     fn apply(self, mut picture: Picture) -> Result<Picture, ImageError> {
         let size = self.size;
         Ok(match self.change {
-            Change::Resize(window) => filters::resize(&picture, window, size),
+            Change::Resize(window) => filters::resize(picture, window, size),
             Change::Pad(colour) => {
                 let mut canvas = Picture::filled(size, colour);
                 canvas.paste(&picture, Gravity::both(Alignment::Middle).place(picture.size, Point::default(), size));
