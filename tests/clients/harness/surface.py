@@ -141,15 +141,16 @@ def accepted_values() -> Iterator[Item]:
                 yield Item("value", role, f"{key}={value}")
 
 
+def crates(folder: str, *names: str) -> list[str]:
+    """Returns both places of each crate: `src/FOLDER/CRATE`, and `src/CRATE` of older releases."""
+    return [place for name in names for place in (f"src/{folder}/{name}", f"src/{name}")]
+
+
 # The folders that define flags and read variables. The releases before 0.2.0 have only the first.
 PROGRAM = (
     "cmd",
-    "src/run/cluster",
-    "src/operate/config",
-    "src/operate/directories",
-    "src/run/dropin",
-    "src/run/kubernetes",
-    "src/run/process",
+    *crates("operate", "config", "directories"),
+    *crates("run", "cluster", "dropin", "kubernetes", "process"),
 )
 
 
@@ -174,9 +175,8 @@ def takes_flag(command: str, flag: str) -> bool:
 
 def hidden_flags(sources: Path, commands: set[str]) -> Iterator[Item]:
     """Yields the hidden aliases. A hidden flag that is no alias comes from an earlier release, and is in its list."""
-    aliases = set(
-        re.findall(r'(?:\.alias\(|#\[arg\(.*\balias = )"([\w-]+)"', rust_code(sources, *PROGRAM, "src/run/bench"))
-    )
+    code = rust_code(sources, *PROGRAM, *crates("run", "bench"))
+    aliases = set(re.findall(r'(?:\.alias\(|#\[arg\(.*\balias = )"([\w-]+)"', code))
     return (
         Item("flag", command, f"--{name}")
         for command in commands
@@ -187,7 +187,7 @@ def hidden_flags(sources: Path, commands: set[str]) -> Iterator[Item]:
 
 def routes_in_code(sources: Path) -> Iterator[Item]:
     for method, path in re.findall(
-        r'^ +([A-Z]+) "(/\S*)",', rust_code(sources, "src/operate/admin_listener"), re.MULTILINE
+        r'^ +([A-Z]+) "(/\S*)",', rust_code(sources, *crates("operate", "admin_listener")), re.MULTILINE
     ):
         yield Item("route", method, path)
     # Releases up to 0.1.0 have no table of routes.
