@@ -10,8 +10,8 @@ from contextlib import ExitStack
 import pytest
 
 from harness.brokers import Kafka, Nats, RabbitMq, Redis, running
+from harness.targets import sizes_by_key, subscribe, target
 from harness.waiting import wait_until
-from test_targets import sizes_by_key, subscribe, target
 
 OUTAGE_SECONDS = int(os.environ.get("CAIRN_TEST_OUTAGE_SECONDS", "60"))
 KILL_PAUSE_SECONDS = 10

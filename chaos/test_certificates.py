@@ -15,14 +15,14 @@ from pathlib import Path
 
 import pytest
 
-from harness.certificates import Authority
+from harness.certificates import Authority, cert_command
 from harness.deployment import configure
 from harness.files import pattern
-from harness.peer_calls import connect, encode
+from harness.load import create_bucket
+from harness.peer_calls import OpenConnections, connect, encode, serving_nodes
 from harness.processes import cairn_binary, run
 from harness.steady_load import COUNTS_PREFIX, SteadyLoad
 from harness.waiting import wait_until
-from test_faults import create_bucket
 
 pytestmark = [
     pytest.mark.faults,
@@ -88,35 +88,12 @@ def cluster(own_cluster):
     return own_cluster.start()
 
 
-def servers(cluster):
-    return cluster.processes("metadata") + cluster.processes("storage")
-
-
 def server_of(cluster, method):
     return cluster.process("metadata-1" if method.startswith("metadata/") else "storage-1")
 
 
 def node_id(cluster, name):
     return max(node["node"] for node in cluster.admin.status()["nodes"] if node["name"] == name)
-
-
-def cert_command(cluster, *words, **options):
-    return run([cairn_binary(), "cluster", "cert", *words, *cluster.operator_arguments()], **options)
-
-
-class OpenConnections:
-    """Connections to several nodes, which all accept the certificate at first."""
-
-    def __init__(self, processes, folder):
-        self.connections = [(connect(process, folder), f"{process['role']}/status") for process in processes]
-        assert not any(self.refusals())
-
-    def refusals(self):
-        return [connection.call(method).refusal for connection, method in self.connections]
-
-    def wait_for_refusal(self, reason):
-        """Waits until every node refuses calls for this reason."""
-        wait_until(lambda: all(reason in refusal for refusal in self.refusals()), f"all nodes say: {reason}")
 
 
 def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
@@ -131,11 +108,11 @@ def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
 def test_every_method_refuses_strangers_and_wrong_roles(cluster, tmp_path):
     ours, theirs = cluster.authority, Authority(tmp_path).create()
     expired = {role: ours.issue(role, f"expired-{role}", "--valid-for", "10s") for role in ROLES}
-    expiring = OpenConnections(servers(cluster), expired[ROLES[-1]])
+    expiring = OpenConnections(serving_nodes(cluster), expired[ROLES[-1]])
     valid = {role: ours.issue(role, f"valid-{role}") for role in ROLES}
     foreign = {role: theirs.issue(role, f"valid-{role}") for role in ROLES}
     revoked = {role: ours.issue(role, f"revoked-{role}") for role in ROLES}
-    still_open = [OpenConnections(servers(cluster), folder) for folder in revoked.values()]
+    still_open = [OpenConnections(serving_nodes(cluster), folder) for folder in revoked.values()]
     ours.command("revoke", *(folder.name for folder in revoked.values()), *cluster.operator_arguments())
     for connections in still_open:
         connections.wait_for_refusal("is revoked")
@@ -244,7 +221,7 @@ def test_a_node_cannot_pose_as_another(cluster):
 
 def test_a_removed_node_is_refused_until_its_name_is_readmitted(cluster):
     leaving = [cluster.process("gateway-2"), cluster.process("storage-2")]
-    staying = [process for process in servers(cluster) if process not in leaving]
+    staying = [process for process in serving_nodes(cluster) if process not in leaving]
     cluster.kill_processes(leaving)
     for process in leaving:
         name = process["name"]
@@ -322,7 +299,7 @@ def test_the_authority_and_all_certificates_change_under_load(own_cluster, full_
     with SteadyLoad(cluster, create_bucket(cluster), title) as load:
         for _ in range(rounds):
             load.wait_for_requests(100)
-            old = OpenConnections(servers(cluster), authority.operator)
+            old = OpenConnections(serving_nodes(cluster), authority.operator)
             for step, file in (("begin", "ca.crt"), ("reissue", "tls.crt"), ("finish", "ca.crt")):
                 assert not any(old.refusals())
                 change_files(cluster, file, "rotate", step)
@@ -330,14 +307,14 @@ def test_the_authority_and_all_certificates_change_under_load(own_cluster, full_
             old.wait_for_refusal("not issued by an authority")
 
             # The way to replace leaked keys without an outage: renew first, then revoke the old certificates.
-            old, serials = OpenConnections(servers(cluster), authority.operator), authority.serials("current")
+            old, serials = OpenConnections(serving_nodes(cluster), authority.operator), authority.serials("current")
             change_files(cluster, "tls.crt", "renew", "--all")
             for serial in serials.values():
                 authority.command("revoke", "--serial", serial, *cluster.operator_arguments())
             old.wait_for_refusal("is revoked")
             assert authority.serials("revoked") == serials
         load.wait_for_requests(200)
-    for process in servers(cluster):
+    for process in serving_nodes(cluster):
         shown = connect(process, authority.operator).stream.getpeercert(binary_form=True)
         assert shown == ssl.PEM_cert_to_DER_cert((authority.directory / process["name"] / "tls.crt").read_text())
     assert all(node["up"] for node in cluster.admin.status()["nodes"])

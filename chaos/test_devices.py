@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from harness.devices import MIB, Device
-from harness.load import Load, assert_all_read, put_all
+from harness.disks import mount, unmount, wait_for_active_disks
+from harness.load import Load, assert_all_read, create_bucket, put_all, put_when_possible
 from harness.machines import UNITS
 from harness.processes import http_status, pid_alive, run
 from harness.raw_http import connect
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_faults import create_bucket, mount, put_when_possible, unmount, wait_for_active_disks
 
 pytestmark = [
     pytest.mark.faults,

@@ -14,21 +14,16 @@ import pytest
 
 from harness.accounts import AdminCli
 from harness.deployment import Server
-from harness.load import Load, assert_all_read, put_all
+from harness.disks import disk_lines, disk_states, mount, unmount, wait_for_active_disks
+from harness.healing import assert_survives_the_loss_of_two_disks, endangered_blobs, wait_until_healed
+from harness.load import Load, assert_all_read, create_filled_bucket, put_all, wrong_or_missing
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_faults import create_filled_bucket, disk_states, mount, unmount, wait_for_active_disks, wrong_or_missing
-from test_healing import assert_survives_the_loss_of_two_disks, endangered_blobs, wait_until_healed
 
 pytestmark = [
     pytest.mark.faults,
     pytest.mark.timeout(900),
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs disks that it can take away"),
 ]
-
-
-def disk_lines(store):
-    """Returns {disk number: its entry in `cairn admin heal status`}. Leaves out removed disks."""
-    return {line["disk"]: line for line in store.admin.heal_status()["disks"] if line["state"] != "removed"}
 
 
 def wait_until_filled(store, disk, load=None):

@@ -12,10 +12,20 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError
 
-from conftest import new_bucket_name
 from harness.deployment import Server
-from harness.files import pattern
-from harness.load import SIZES, Load, assert_all_read, body_of, put_all, read_all
+from harness.disks import disk_states, empty, mount, unmount, wait_for_active_disks
+from harness.load import (
+    SIZES,
+    Load,
+    assert_all_read,
+    assert_right_or_503,
+    body_of,
+    create_bucket,
+    create_filled_bucket,
+    put_all,
+    put_when_possible,
+    wrong_or_missing,
+)
 from harness.processes import cairn_binary, root_environment, run
 from harness.raw_http import connect, read_response
 from harness.signing import UNSIGNED, plain
@@ -26,34 +36,6 @@ pytestmark = [
     pytest.mark.timeout(900),
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can kill"),
 ]
-
-OBJECTS = [(f"before/{number}", SIZES[number % len(SIZES)]) for number in range(35)]
-
-
-def create_bucket(store):
-    name = new_bucket_name("faults")
-    store.s3(retries=3).create_bucket(Bucket=name)
-    return name
-
-
-def multipart_object(store, bucket, key="parts"):
-    """Makes an object of two parts; returns {key: digest}."""
-    bodies = [pattern(5 * 1024 * 1024, 1), pattern(1_234_567, 2)]
-    s3 = store.s3()
-    upload = s3.create_multipart_upload(Bucket=bucket, Key=key)["UploadId"]
-    parts = []
-    for number, body in enumerate(bodies, 1):
-        etag = s3.upload_part(Bucket=bucket, Key=key, UploadId=upload, PartNumber=number, Body=body)["ETag"]
-        parts.append({"PartNumber": number, "ETag": etag})
-    s3.complete_multipart_upload(Bucket=bucket, Key=key, UploadId=upload, MultipartUpload={"Parts": parts})
-    return {key: hashlib.sha256(b"".join(bodies)).hexdigest()}
-
-
-def create_filled_bucket(store):
-    """Creates a bucket with inline objects (stored with the metadata), erasure-coded objects and a multipart object.
-    Returns its name and {key: digest}."""
-    bucket = create_bucket(store)
-    return bucket, {**put_all(store, bucket, OBJECTS), **multipart_object(store, bucket)}
 
 
 @pytest.mark.alone
@@ -100,38 +82,6 @@ def test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503(own_cluste
     cluster.start_processes(nodes[:3])
     wait_until(lambda: not wrong_or_missing(cluster, bucket, expected), "everything reads again")
     put_when_possible(cluster, bucket, [("after", 300_000)])
-
-
-def put_when_possible(store, bucket, items):
-    """Puts objects, retrying on 500 and 503. These errors are normal until the store notices the dead processes."""
-
-    def attempt():
-        try:
-            return put_all(store, bucket, items)
-        except ClientError as error:
-            assert error.response["ResponseMetadata"]["HTTPStatusCode"] in (500, 503), error
-            return None
-
-    return wait_until(attempt, "writes go on")
-
-
-def wrong_or_missing(store, bucket, expected):
-    """Returns the objects that cannot be read correctly right now, with the result of each read."""
-    found = read_all(store, bucket, list(expected))
-    return {name: found[name] for name in expected if found[name] != expected[name]}
-
-
-def assert_right_or_503(store, bucket, expected):
-    """Allows three outcomes for a read: the right bytes, the status 503, or a cut connection. At least one read must
-    fail. Inline objects must stay readable."""
-    failed = wrong_or_missing(store, bucket, expected)
-    for name, outcome in failed.items():
-        assert not isinstance(outcome, str), f"{name}: wrong bytes"
-        if isinstance(outcome, ClientError):
-            assert outcome.response["ResponseMetadata"]["HTTPStatusCode"] == 503, (name, outcome)
-    assert failed, "all objects were read, although 4+2 blobs need four of six nodes and three are down"
-    inline = [name for name, size in OBJECTS if size <= 16_384]
-    assert not [name for name in inline if name in failed], "inline objects must stay readable"
 
 
 @pytest.mark.alone
@@ -183,39 +133,6 @@ def test_two_wiped_storage_nodes_of_six_lose_no_object(own_cluster):
     assert_all_read(cluster, bucket, expected)
     expected |= put_when_possible(cluster, bucket, [(f"after/{n}", SIZES[n % len(SIZES)]) for n in range(10)])
     assert_all_read(cluster, bucket, expected)
-
-
-def empty(directory):
-    """Deletes the contents of a directory."""
-    for path in directory.iterdir():
-        shutil.rmtree(path) if path.is_dir() else path.unlink()
-
-
-def unmount(disks):
-    """Simulates unmounting: moves each disk's directory aside and leaves an empty directory in its place. Returns the
-    moved directories, to be passed to `mount`."""
-    aside = {disk: disk.with_name(disk.name + "-unmounted") for disk in disks}
-    for disk, elsewhere in aside.items():
-        disk.rename(elsewhere)
-        disk.mkdir()
-    return aside
-
-
-def mount(aside):
-    """Puts the directories of unmounted disks back."""
-    for disk, elsewhere in aside.items():
-        shutil.rmtree(disk)
-        elsewhere.rename(disk)
-
-
-def disk_states(server):
-    """Returns {directory name: disk state}, as reported by `cairn admin status`."""
-    return {Path(disk["directory"]).name: disk["state"] for disk in server.admin.status()["disks"]}
-
-
-def wait_for_active_disks(server, count):
-    """Waits until `count` disks are in use. A server reports ready without waiting for a disk that is slow to open."""
-    wait_until(lambda: list(disk_states(server).values()).count("active") >= count, f"{count} disks are in use")
 
 
 def wait_for_members(server, given_up=()):

@@ -12,67 +12,27 @@ from pathlib import Path
 
 import pytest
 
-from conftest import new_bucket_name
-from harness.load import FAILURES, Load, assert_all_read, put_all
-from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_faults import (
+from harness.accounts import new_bucket_name
+from harness.disks import disks_without_metadata, empty, mount, unmount
+from harness.healing import assert_survives_the_loss_of_two_disks, endangered_blobs, wait_until_healed
+from harness.load import (
+    FAILURES,
+    Load,
+    assert_all_read,
     assert_right_or_503,
     create_bucket,
     create_filled_bucket,
-    empty,
-    mount,
+    put_all,
     put_when_possible,
-    unmount,
-    wait_for_active_disks,
     wrong_or_missing,
 )
+from harness.waiting import DEADLINE_SECONDS, wait_until
 
 pytestmark = [
     pytest.mark.faults,
     pytest.mark.timeout(600),
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs disks that it can take away"),
 ]
-
-
-def endangered_blobs(store):
-    """Returns the number of blobs below full redundancy, or `None` while the store does not know that number."""
-    page = store.admin.heal_status()
-    if page["unreadable"] is None:
-        return None
-    # `can_lose` counts the endangered blobs that are still readable. {"1": 5} means: 5 blobs survive one more loss.
-    return page["unreadable"] + sum(page["can_lose"].values())
-
-
-def wait_until_healed(store, seconds=DEADLINE_SECONDS, load=None):
-    """Waits until every blob has its full redundancy and all data movement has finished. Pass a running `load`, so
-    that it pauses during the final `heal verify`. That command would count a fragment that is still on its way."""
-
-    def is_healed():
-        return endangered_blobs(store) == 0 and store.admin.heal_status()["places_not_whole"] == 0
-
-    wait_until(is_healed, "all blobs have their full redundancy", seconds)
-    with load.paused() if load else contextlib.nullcontext():
-        if load:
-            wait_until(lambda: store.admin.status()["degraded_versions"] == 0, "the last writes are complete")
-        verified = store.admin.show("heal", "verify")
-    assert (verified["unreadable"], verified["can_lose"], verified["disks_down"]) == (0, {}, 0), verified
-
-
-def disks_without_metadata(server):
-    """Returns the disks that hold no copy of the metadata."""
-    return [disk for disk in server.disks() if not (disk / "metadata").exists()]
-
-
-def assert_survives_the_loss_of_two_disks(server, bucket, expected):
-    """Starts the server without two of its disks. All objects must still be readable."""
-    assert server.stop() == 0
-    aside = unmount(disks_without_metadata(server)[-2:])
-    server.start()
-    wait_for_active_disks(server, server.disk_count - 2)
-    assert_all_read(server, bucket, expected)
-    assert server.stop() == 0
-    mount(aside)
-    server.start()
 
 
 def test_disks_that_are_mounted_late_are_used_without_a_restart(own_server):

@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from harness.load import assert_all_read, put_all
+from harness.disks import unmount
+from harness.load import assert_all_read, create_bucket, put_all, put_when_possible
+from harness.telemetry import MAINTENANCE, wait_for_health
 from harness.waiting import wait_until
-from test_faults import create_bucket, put_when_possible, unmount
 
 pytestmark = [
     pytest.mark.faults,
@@ -19,19 +20,7 @@ pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can kill"),
 ]
 
-MAINTENANCE = "cluster?maintenance=true"  # this check answers 200 if the node can be stopped safely, and 412 if not
 OBJECTS = [(f"object/{number}", 100_000) for number in range(10)]
-
-
-def wait_for_answer(admin, check, status, reason=""):
-    """Waits until `/health/{check}` answers with this HTTP status, and with a body that contains `reason`."""
-    def is_expected():
-        answer = admin.health(check)
-        if answer[0] != status or reason not in answer[1]:
-            raise ValueError(answer)
-        return True
-
-    wait_until(is_expected, f"{admin.url}/health/{check} answers {status} {reason}")
 
 
 def test_a_machine_may_go_only_after_the_last_one_has_caught_up(own_cluster):
@@ -40,19 +29,19 @@ def test_a_machine_may_go_only_after_the_last_one_has_caught_up(own_cluster):
     admins = {process["name"]: cluster.admin_of(process) for process in cluster.processes()}
     bucket = create_bucket(cluster)
     for admin in admins.values():
-        wait_for_answer(admin, MAINTENANCE, 200)
+        wait_for_health(admin, MAINTENANCE, 200)
 
     machine = [cluster.process("metadata-3"), cluster.process("storage-3")]
     cluster.stop_processes(machine)
     expected = put_when_possible(cluster, bucket, OBJECTS)
-    wait_for_answer(admins["storage-1"], MAINTENANCE, 412, "without this node, too few disks take writes")
-    wait_for_answer(admins["metadata-1"], MAINTENANCE, 412, "lacks a leader with a majority")
+    wait_for_health(admins["storage-1"], MAINTENANCE, 412, "without this node, too few disks take writes")
+    wait_for_health(admins["metadata-1"], MAINTENANCE, 412, "lacks a leader with a majority")
     for name in ("storage-1", "metadata-1", "gateway-1"):
         assert admins[name].health("cluster") == admins[name].health("ready") == (200, "")
 
     cluster.start_processes(machine)
     cluster.kill_processes(cluster.processes("storage")[:2])
-    wait_for_answer(cluster.admin, "cluster", 503, "too few disks take writes")
+    wait_for_health(cluster.admin, "cluster", 503, "too few disks take writes")
     assert_all_read(cluster, bucket, expected)
 
 
@@ -66,9 +55,9 @@ def test_a_node_stays_unready_while_it_cannot_fetch_the_fragments_that_it_missed
     cluster.stop_processes(sources)
 
     cluster.start_processes([late], ready=False)
-    wait_for_answer(cluster.admin_of(late), "ready", 503, "catches up on")
+    wait_for_health(cluster.admin_of(late), "ready", 503, "catches up on")
     cluster.start_processes(sources)
-    wait_for_answer(cluster.admin_of(late), "ready", 200)
+    wait_for_health(cluster.admin_of(late), "ready", 200)
     assert cluster.admin.show("heal", "verify")["can_lose"] == {}
 
 
@@ -89,15 +78,15 @@ def test_a_node_with_a_dead_disk_is_unready_until_the_disk_is_rebuilt(own_cluste
     [directory] = cluster.process("storage-1")["data"]
     [disk] = [line["disk"] for line in cluster.admin.status()["disks"] if line["directory"] == directory]
     unmount([Path(directory)])
-    wait_for_answer(victim, "ready", 503, f"disk {disk} is missing")
+    wait_for_health(victim, "ready", 503, f"disk {disk} is missing")
     assert victim.serving() and other.ready()
-    wait_for_answer(other, MAINTENANCE, 412, "blobs on this node are below full redundancy")
-    wait_for_answer(victim, MAINTENANCE, 200)
+    wait_for_health(other, MAINTENANCE, 412, "blobs on this node are below full redundancy")
+    wait_for_health(victim, MAINTENANCE, 200)
 
     cluster.admin.show("disk", "replace", str(disk))
-    wait_for_answer(victim, "ready", 200)
+    wait_for_health(victim, "ready", 200)
     assert cluster.admin.show("heal", "verify")["can_lose"] == {}
-    wait_for_answer(other, MAINTENANCE, 200)
+    wait_for_health(other, MAINTENANCE, 200)
 
 
 def test_processes_that_wait_for_the_metadata_are_live_and_say_why(own_cluster):
@@ -107,10 +96,10 @@ def test_processes_that_wait_for_the_metadata_are_live_and_say_why(own_cluster):
     cluster.stop_processes(cluster.processes("gateway"))
     cluster.kill_processes([first, second, third])
     cluster.start_processes([first, *cluster.processes("gateway")], ready=False)
-    wait_for_answer(cluster.admin, "ready", 503, "waits for the metadata")
-    wait_for_answer(cluster.admin_of(first), "ready", 503, "waits for a majority")
+    wait_for_health(cluster.admin, "ready", 503, "waits for the metadata")
+    wait_for_health(cluster.admin_of(first), "ready", 503, "waits for a majority")
     cluster.start_processes([second])
-    wait_for_answer(cluster.admin, "cluster", 200)
+    wait_for_health(cluster.admin, "cluster", 200)
 
     cluster.start_processes([third], ready=False)
     wait_until(lambda: cluster.admin.command("status", "--check=cluster", check=False).returncode == 0, "all is well")
@@ -126,15 +115,15 @@ def test_a_wiped_metadata_node_is_ready_only_after_it_has_replaced_its_old_self(
     os.mkdir(wiped["data"][0])
     cluster.start_processes([wiped], ready=False)
     admin = cluster.admin_of(wiped)
-    wait_for_answer(admin, "ready", 503, "metadata add")
+    wait_for_health(admin, "ready", 503, "metadata add")
     cluster.admin.show("metadata", "add", wiped["address"])
-    wait_for_answer(admin, "serving", 200)
-    wait_for_answer(admin, "ready", 503, "lacks a voter")
+    wait_for_health(admin, "serving", 200)
+    wait_for_health(admin, "ready", 503, "lacks a voter")
 
     for noun in ("metadata", "node"):
         cluster.admin.show(noun, "remove", "3")
-    wait_for_answer(admin, "ready", 200)
-    wait_for_answer(cluster.admin_of(cluster.process("metadata-1")), MAINTENANCE, 200)
+    wait_for_health(admin, "ready", 200)
+    wait_for_health(cluster.admin_of(cluster.process("metadata-1")), MAINTENANCE, 200)
     wait_until(lambda: cluster.admin.command("status", "--check=cluster", check=False).returncode == 0, "all is well")
 
 
@@ -144,5 +133,5 @@ def test_a_server_is_ready_without_a_disk_and_may_never_go(own_server):
     assert server.stop() == 0
     unmount(server.disks()[5:])
     server.start()
-    wait_for_answer(server.admin, "cluster", 200)
-    wait_for_answer(server.admin, MAINTENANCE, 412, "without this node")
+    wait_for_health(server.admin, "cluster", 200)
+    wait_for_health(server.admin, MAINTENANCE, 412, "without this node")

@@ -7,11 +7,11 @@ import time
 
 import pytest
 
-from harness.load import assert_all_read, body_of, put_all
+from harness.disks import disks_without_metadata, empty
+from harness.healing import assert_survives_the_loss_of_two_disks, wait_until_healed
+from harness.load import assert_all_read, body_of, create_bucket, put_all
 from harness.processes import cairn_binary, run
 from harness.waiting import wait_until
-from test_faults import create_bucket, empty
-from test_healing import assert_survives_the_loss_of_two_disks, disks_without_metadata, wait_until_healed
 
 pytestmark = [
     pytest.mark.faults,

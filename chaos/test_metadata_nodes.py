@@ -15,10 +15,19 @@ from botocore.exceptions import ClientError
 
 from harness.certificates import Authority
 from harness.deployment import NO_MAJORITY, configure
-from harness.load import Load, assert_all_read, put_all
+from harness.disks import mount, unmount
+from harness.healing import wait_for_three_voters
+from harness.load import (
+    Load,
+    assert_all_read,
+    create_bucket,
+    create_filled_bucket,
+    put_all,
+    put_when_possible,
+    wrong_or_missing,
+)
 from harness.processes import Daemon, cairn_binary, clean_environment, free_port, run
 from harness.waiting import wait_until
-from test_faults import create_bucket, create_filled_bucket, mount, put_when_possible, unmount, wrong_or_missing
 
 pytestmark = [
     pytest.mark.faults,
@@ -35,20 +44,6 @@ def working_members(store):
     """Returns one set for each shard: the node ids of the members that have not failed."""
     shards = store.admin.status()["shards"]
     return [{member["node"] for member in shard["members"] if not member.get("failure")} for shard in shards]
-
-
-def wait_for_three_voters(store, without=None):
-    """Waits until every shard has three live voters, and the node `without` has left all shards."""
-
-    def is_complete():
-        shards = store.admin.status()["shards"]
-        members = [member for shard in shards for member in shard["members"]]
-        # Nine shards with three members each make 27.
-        if len(members) != 27 or any(member.get("failure") or member["node"] == without for member in members):
-            return False
-        return all(shard["leader"] for shard in shards) and store.admin.heal_status()["fewest_voters"] == 3
-
-    wait_until(is_complete, "every shard has three voters")
 
 
 def wait_until_served(store, bucket, expected):

@@ -8,12 +8,11 @@ import pytest
 
 from harness import raw_http
 from harness.deployment import configure
-from harness.load import assert_all_read, body_of, put_all
+from harness.disks import disk_lines, disk_states, disks_without_metadata, unmount
+from harness.healing import endangered_blobs, wait_until_healed
+from harness.load import assert_all_read, body_of, create_bucket, create_filled_bucket, put_all
+from harness.telemetry import MAINTENANCE, wait_for_health
 from harness.waiting import wait_until
-from test_disk_commands import disk_lines
-from test_faults import create_bucket, create_filled_bucket, disk_states, unmount
-from test_healing import disks_without_metadata, endangered_blobs, wait_until_healed
-from test_health import MAINTENANCE, wait_for_answer
 
 pytestmark = [
     pytest.mark.faults,
@@ -85,8 +84,8 @@ def test_a_disk_that_is_put_into_another_node_is_noticed_and_healed(own_cluster)
     wait_until(lambda: disk_lines(cluster)[moved]["node_name"] == host["name"], "the disk has moved")
     wait_until(is_noticed, "the status names the disks that share a node")
     assert endangered_blobs(cluster)
-    wait_for_answer(cluster.admin_of(cluster.process(host["name"])), MAINTENANCE, 412)
-    wait_for_answer(cluster.admin_of(cluster.processes("storage")[0]), MAINTENANCE, 412)
+    wait_for_health(cluster.admin_of(cluster.process(host["name"])), MAINTENANCE, 412)
+    wait_for_health(cluster.admin_of(cluster.processes("storage")[0]), MAINTENANCE, 412)
     cluster.start_processes([spare], ready=False)
     wait_until_healed(cluster)
     cluster.kill_processes([cluster.process(host["name"]), cluster.processes("storage")[0]])

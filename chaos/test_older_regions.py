@@ -9,16 +9,16 @@ import pytest
 from botocore import UNSIGNED
 
 from conftest import DEPLOYMENTS
-from harness import manual
 from harness.accounts import admin_cli
 from harness.deployment import Cluster
+from harness.errors import status_of
+from harness.failover import ALLOW_ALL, PHOTOS, PUBLIC_READ, reclaim
 from harness.migration import Migrate
-from harness.regions import SmallServer, admin_environment, administer, two_regions, versions_of, wait_for_object
+from harness.regions import SmallServer, administer, two_regions, versions_of, wait_for_object
 from harness.releases import OLD, PREVIOUS_BINARY, running
 from harness.remote_route import replicate, write
+from harness.restores import finish_restore, lose_metadata, restore_server, runbook
 from harness.waiting import wait_until
-from test_failover import ALLOW_ALL, PHOTOS, PUBLIC_READ, status_of
-from test_restore import lose_metadata, restore_server, runbook
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(600)]
 
@@ -38,18 +38,6 @@ def go_back(east):
     east.kill()
     lose_metadata(east.disks())
     restore_server(east)
-
-
-def finish(store):
-    store.admin.show("metadata", "finish-restore", "--lose", "100")
-
-
-def reclaim(east):
-    """Runs the manual's command, and returns the effects that it names."""
-    answer = manual.run(
-        "Reclaim the link", replace={" west": " west --yes --json"}, environment=admin_environment(east)
-    )
-    return json.loads(answer.splitlines()[0])
 
 
 def carry_shop(regions):
@@ -113,7 +101,7 @@ def test_a_restored_home_rolls_nothing_back_and_takes_its_account_from_the_copy(
     assert "cairn admin region reclaim west" in contests(east)[0]
 
     # The end of the restore does not end the contest, and nothing happens without a confirmation.
-    finish(east)
+    finish_restore(east)
     assert "region reclaim west" in admin_cli(east).run("region", "handover", "west").stderr.decode()
     unconfirmed = admin_cli(east).run("region", "reclaim", "west", input=b"")
     assert unconfirmed.returncode and f"access key '{leaked.access_key}'" in unconfirmed.stderr.decode()
@@ -149,7 +137,7 @@ def test_a_home_that_has_forgotten_the_carry_takes_the_account_back(own_regions,
     go_back(east)
     west_has_noticed(regions, leaked)
     assert any("account 'shop', which" in line for line in reclaim(east)["taken_back"])
-    finish(east)
+    finish_restore(east)
     wait_until(lambda: works(later, east) and not works(leaked, east), "east has the account of west")
     administer(east, "key", "delete", later.access_key)
     wait_until(lambda: not works(later, west), "a key that is deleted in east stops working in west")
@@ -164,7 +152,7 @@ def test_an_operator_can_choose_the_older_accounts(own_regions):
     unwanted = shop.key()
     wait_until(lambda: works(unwanted, regions.west), "west has the key")
     go_back(regions.east)
-    finish(regions.east)
+    finish_restore(regions.east)
     effects = administer(regions.east, "region", "reclaim", "west", "--keep-own-accounts", "--yes")
     assert effects["overwritten"] == [f"access key '{unwanted.access_key}' (account 'shop')"]
     wait_until(lambda: not works(unwanted, regions.west), "west follows the restored home")
@@ -195,7 +183,7 @@ def test_a_restore_beside_the_real_region_changes_no_replica(own_regions):
         wait_until(is_reported, "both sides report the copy")
         # Reads go on.
         wait_for_object(copy.s3(), **PHOTOS, Key="later")
-        finish(copy)
+        finish_restore(copy)
         administer(copy, "replication", "verify", "photos", "--repair", check=False)
         east.s3().put_object(**PHOTOS, Key="last", Body=b"real")
         regions.assert_equal("photos")
@@ -250,7 +238,7 @@ def test_an_s3_server_gets_no_change_until_the_restore_is_finished(own_regions):
         .run("replication", "enable", "photos", "--to", f"{Migrate(east).remote(remote)}/other")
         .stderr.decode()
     )
-    finish(east)
+    finish_restore(east)
     assert route.settled() == {"new": [b"new"]}
 
 
@@ -349,7 +337,7 @@ def test_a_reclaim_keeps_the_revocations_that_were_made_after_the_restore(own_re
     effects = reclaim(east)
     revoked = [f"access key '{keys.access_key}' (account 'shop')" for keys in (deleted, disabled)]
     assert sorted(effects["overwritten"]) == sorted(revoked) and not set(revoked) & set(effects["taken_back"])
-    finish(east)
+    finish_restore(east)
     for store in (east, west):
         wait_until(lambda store=store: works(later, store), "the later key works")
         wait_until(lambda store=store: is_refused(deleted, store) and is_refused(disabled, store), "both are refused")
@@ -374,7 +362,7 @@ def test_an_older_region_gets_no_handover_and_keeps_its_changes_after_a_takeover
     leaked = user_of(shop)
     go_back(west)
     wait_until(lambda: contests(west) and works(leaked, west), "west is older, and follows its home")
-    finish(west)
+    finish_restore(west)
     refused = admin_cli(east).run("region", "handover", "west")
     assert refused.returncode and "region reclaim" in refused.stderr.decode()
 

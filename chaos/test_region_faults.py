@@ -8,13 +8,13 @@ import pytest
 
 from conftest import DEPLOYMENTS
 from harness.deployment import Cluster
+from harness.devices import MIB, RESERVE_BYTES, leave_free
+from harness.failover import reclaim
 from harness.load import Load, put_all, read_all
 from harness.regions import SmallServer, administer, two_regions, versions_of
+from harness.restores import finish_restore, lose_metadata, restore_server, runbook
 from harness.steady_load import COUNTS_PREFIX
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_older_regions import finish, reclaim
-from test_restore import lose_metadata, restore_server, runbook
-from test_space import MIB, RESERVE_BYTES, leave_free
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(1500)]
 
@@ -160,7 +160,7 @@ def test_a_region_that_is_restored_from_a_backup_gets_its_lost_versions_back(own
     assert regions.route(BUCKET)["state"] != "in-step"
     regions.restore()
     wait_until(lambda: versions_of(east, BUCKET) == versions, "the versions come back before the restore is finished")
-    finish(east)
+    finish_restore(east)
     reclaim(east)
     regions.assert_equal(BUCKET)
     assert versions_of(east, BUCKET) == versions
@@ -185,7 +185,7 @@ def test_a_restore_does_not_fetch_back_a_version_that_was_deleted_by_its_id(own_
     east.kill()
     lose_metadata(east.disks())
     restore_server(east)
-    finish(east)
+    finish_restore(east)
     reclaim(east)
     regions.wait_in_step(BUCKET)
     assert east.s3().get_object(**request)["Body"].read() == b"good"

@@ -14,12 +14,11 @@ import pytest
 from harness.balancers import HAProxy, Nginx
 from harness.deployment import configure
 from harness.keys import AWKWARD_KEYS
-from harness.load import assert_all_read, put_all
+from harness.load import assert_all_read, create_bucket, put_all
 from harness.processes import cairn_binary, pid_alive, run
 from harness.signing import plain
 from harness.steady_load import SteadyLoad
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_faults import create_bucket
 
 pytestmark = pytest.mark.faults
 

@@ -9,19 +9,19 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
-from harness import manual
+
 from harness.bucket_logs import HOURLY, JOURNAL, allow_logs, flush, lines_in, set_logging
 from harness.deployment import Server
+from harness.disks import mount, unmount
+from harness.healing import endangered_blobs, wait_for_three_voters, wait_until_healed
 from harness.load import assert_all_read, body_of, put_all, read_all
-from harness.processes import cairn_binary, clean_environment, pid_alive, root_environment, run
+from harness.processes import cairn_binary, clean_environment, pid_alive, run
 from harness.raw_http import send
+from harness.restores import lose_metadata, restore_server, runbook
 from harness.signing import plain, sha256_hex
 from harness.steady_load import COUNTS_PREFIX, MIB, SteadyLoad
 from harness.waiting import wait_until
 from harness.webhook import Webhook, notify, queue
-from test_faults import mount, unmount
-from test_healing import endangered_blobs, wait_until_healed
-from test_metadata_nodes import wait_for_three_voters
 
 pytestmark = [
     pytest.mark.faults,
@@ -31,12 +31,6 @@ pytestmark = [
 
 BUCKET = "photos"
 BODY = body_of("any", 50_000)
-
-
-def runbook(store, heading, words="", replace=None):
-    """Finds the code block with `words` under `heading` in the manual. Runs it in the store's folder."""
-    environment = {**root_environment(), "CAIRN_ADMIN_ENDPOINT": store.admin.url}
-    return manual.run(heading, words, replace=replace, environment=environment, cwd=store.directory)
 
 
 def fill(store, prefix, count=12):
@@ -52,18 +46,6 @@ def collect_all(store):
         return store.admin.show("collect")["failures"] == 0 and store.admin.status()["garbage_rows"] == 0
 
     wait_until(is_done, "all garbage is collected")
-
-
-def lose_metadata(directories):
-    for directory in directories:
-        for folder in ("metadata", "rows"):
-            shutil.rmtree(Path(directory, folder), ignore_errors=True)
-
-
-def restore_server(server):
-    shutil.copy(server.disks()[0] / "cluster-key", server.directory)
-    runbook(server, "Restore a server", replace={"/srv/cairn": server.data, "...6": f"...{server.disk_count}"})
-    server.start()
 
 
 def begin_upload(s3, key):

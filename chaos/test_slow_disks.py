@@ -9,9 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.load import assert_all_read, body_of, put_all
+from harness.load import assert_all_read, body_of, create_bucket, put_all
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_faults import create_bucket
 
 pytestmark = [
     pytest.mark.faults,

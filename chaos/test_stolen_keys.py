@@ -1,6 +1,7 @@
 """A thief gains nothing from a revoked or otherwise refused certificate, even with its private key. A stranger without
 any certificate gains nothing either."""
 
+import os
 import re
 import resource
 import shutil
@@ -11,17 +12,17 @@ from pathlib import Path
 
 import pytest
 
-import test_certificates
-from harness.certificates import Authority
+from harness.certificates import Authority, cert_command
 from harness.deployment import Admin
-from harness.load import assert_all_read
-from harness.peer_calls import connect
+from harness.load import assert_all_read, create_bucket, put_when_possible
+from harness.peer_calls import OpenConnections, connect, serving_nodes
 from harness.processes import cairn_binary, run
 from harness.waiting import wait_until
-from test_certificates import OpenConnections, cert_command, servers
-from test_faults import create_bucket, put_when_possible
 
-pytestmark = test_certificates.pytestmark
+pytestmark = [
+    pytest.mark.faults,
+    pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs the certificates of a cluster"),
+]
 
 CLOSED = (ssl.SSLError, ConnectionError)
 
@@ -167,7 +168,7 @@ def test_the_admin_command_refuses_a_revoked_gateway_and_sends_commands_to_no_ot
 @pytest.mark.alone
 def test_a_revoked_key_and_strangers_cannot_use_up_a_server(cluster):
     node, stolen = cluster.process("metadata-1"), cluster.authority.issue("gateway", "stolen")
-    early, watched = connect(node, stolen), OpenConnections(servers(cluster), stolen)
+    early, watched = connect(node, stolen), OpenConnections(serving_nodes(cluster), stolen)
     revoke(cluster, "stolen")
     watched.wait_for_refusal("is revoked")
     # Begin two calls that each announce a huge message. One uses a connection from before the revocation, the other a

@@ -5,9 +5,12 @@ from contextlib import closing
 
 import pytest
 
+from harness.disks import mount, unmount
 from harness.errors import refused
 from harness.load import body_of
+from harness.restores import lose_metadata, restore_server
 from harness.steady_load import MIB
+from harness.tier_site import COLD, assert_holds, put_cold, start_with_photos
 from harness.tiers import (
     add_tier,
     names_on_tier,
@@ -19,9 +22,6 @@ from harness.tiers import (
 )
 from harness.waiting import wait_until
 from harness.wire import Wire
-from test_faults import mount, unmount
-from test_restore import lose_metadata, restore_server
-from test_tier_faults import COLD, assert_holds, put, start
 
 pytestmark = [
     pytest.mark.faults,
@@ -37,13 +37,13 @@ def restore_object(server, key, days=1000):
 
 def test_an_unfinished_restore_mends_tiered_versions_and_moves_or_deletes_none(own_server, tmp_path):
     own_server.extra = ["--lifecycle-day", "1s"]
-    server = start(own_server)
+    server = start_with_photos(own_server)
     s3, admin = server.s3(), server.admin.command
     with small_server(tmp_path) as tier:
         tier.s3().create_bucket(Bucket="tier")
         add_tier(server, "cold", tier.endpoint, "tier", "--archive")
         admin("class", "set", COLD, "--tier", "cold")
-        bodies = put(server, {"restored": 200_000})
+        bodies = put_cold(server, {"restored": 200_000})
         s3.create_bucket(Bucket="deleted")
         s3.put_object(Bucket="deleted", Key="key", Body=bytes(MIB), StorageClass=COLD)
         wait_for_counts(server, "cold", versions=2)
@@ -51,7 +51,7 @@ def test_an_unfinished_restore_mends_tiered_versions_and_moves_or_deletes_none(o
         s3.delete_bucket(Bucket="deleted")
         restore_object(server, "restored")
         admin("class", "unset", COLD)
-        bodies |= put(server, {"renamed": 200_000, "parts": 200_000})
+        bodies |= put_cold(server, {"renamed": 200_000, "parts": 200_000})
         s3.put_object(Bucket="photos", Key="parts", Body=b"tail", WriteOffsetBytes=200_000)
         bodies["parts"] += b"tail"
         admin("metadata", "backup", server.directory / "cairn.backup")
@@ -71,7 +71,7 @@ def test_an_unfinished_restore_mends_tiered_versions_and_moves_or_deletes_none(o
         assert (report["found_on_tiers"], report["lost"], report["unchecked_tiers"]) == (2, [], {})
         admin("tier", "set", "cold", "--keep-deleted", "0s")
         admin("class", "set", COLD, "--tier", "cold")
-        bodies |= put(server, {"new": 200_000})
+        bodies |= put_cold(server, {"new": 200_000})
         admin("job", "run", "walk", "--wait", check=False)
         admin("job", "run", "tiers", "--wait")
         with refused(403, "InvalidObjectState"):
@@ -92,7 +92,7 @@ def wire(own_server, tmp_path):
     own_server.extra = ["--lifecycle-day", "1s"]
     with small_server(tmp_path) as tier, closing(Wire([tier.address])) as wire:
         tier.s3().create_bucket(Bucket="tier")
-        add_tier(start(own_server), "cold", wire.url.replace("https", "http"), "tier", "--archive")
+        add_tier(start_with_photos(own_server), "cold", wire.url.replace("https", "http"), "tier", "--archive")
         yield wire
 
 
@@ -111,7 +111,7 @@ def return_to_the_backup(server):
 
 def lose_a_restored_copy(server, wire):
     """Finishes a restore while the tier is down. The backup names a copy that has expired since."""
-    bodies = put(server, {"cat": 200_000})
+    bodies = put_cold(server, {"cat": 200_000})
     move_the_only_version(server)
     restore_object(server, "cat")
     server.admin.command("metadata", "backup", server.directory / "cairn.backup")
@@ -140,7 +140,7 @@ def test_a_check_after_the_finish_renews_the_copies_of_a_tier_that_was_down(own_
 
 @pytest.mark.parametrize("encryption", [{}, {"ServerSideEncryption": "AES256"}], ids=["plain", "encrypted"])
 def test_a_version_that_grew_and_moved_after_the_backup_comes_back_as_it_was(own_server, tmp_path, encryption):
-    server = start(own_server)
+    server = start_with_photos(own_server)
     s3 = server.s3()
     bodies = {key: body_of(key, 200_000) for key in ("whole", "parts")}
 
@@ -178,7 +178,7 @@ def test_a_version_that_grew_and_moved_after_the_backup_comes_back_as_it_was(own
 
 def test_the_check_names_a_tier_that_is_closed_in_the_backup(own_server, wire):
     server = own_server
-    put(server, {"cat": 200_000})
+    put_cold(server, {"cat": 200_000})
     server.admin.command("tier", "set", "cold", "--state", "closed")
     server.admin.command("metadata", "backup", server.directory / "cairn.backup")
     server.admin.command("tier", "set", "cold", "--state", "open")
@@ -191,7 +191,7 @@ def test_the_check_names_a_tier_that_is_closed_in_the_backup(own_server, wire):
 
 @pytest.mark.usefixtures("wire")
 def test_a_tier_that_is_empty_in_the_backup_cannot_be_removed_before_the_finish(own_server):
-    put(own_server, {"cat": 200_000})
+    put_cold(own_server, {"cat": 200_000})
     own_server.admin.command("metadata", "backup", own_server.directory / "cairn.backup")
     move_the_only_version(own_server)
     return_to_the_backup(own_server)
@@ -204,7 +204,7 @@ def test_a_check_and_a_recall_keep_the_only_copy_while_its_disks_are_away(own_se
     with small_server(tmp_path) as tier:
         tier.s3().create_bucket(Bucket="tier")
         add_tier(server, "cold", tier.endpoint, "tier", "--archive")
-        bodies = put(server, {"cat": 2 * MIB})
+        bodies = put_cold(server, {"cat": 2 * MIB})
         move_the_only_version(server)
         restore_object(server, "cat")
         tier.s3().put_object(Bucket="tier", Key=names_on_tier(tier.s3(), "tier")[0], Body=b"damaged")
@@ -220,12 +220,12 @@ def test_a_check_and_a_recall_keep_the_only_copy_while_its_disks_are_away(own_se
 
 
 def test_a_half_done_recall_in_a_backup_begins_again_although_the_tier_is_down_at_the_finish(own_server, tmp_path):
-    server, cat = start(own_server), {"Bucket": "photos", "Key": "cat"}
+    server, cat = start_with_photos(own_server), {"Bucket": "photos", "Key": "cat"}
     with small_server(tmp_path) as tier:
         s3, remote = server.s3(), tier.s3()
         remote.create_bucket(Bucket="tier")
         add_tier(server, "cold", tier.endpoint, "tier")
-        body = put(server, {"cat": 2 * MIB})["cat"] + bytes(2 * MIB)
+        body = put_cold(server, {"cat": 2 * MIB})["cat"] + bytes(2 * MIB)
         s3.put_object(**cat, Body=body[2 * MIB :], WriteOffsetBytes=2 * MIB)
         move_the_only_version(server)
         # Damage in the second part stops the recall for an append after the first part.

@@ -6,46 +6,25 @@ from contextlib import closing
 import pytest
 
 from harness.foreign_stores import WEED, SeaweedFs
-from harness.load import body_of
+from harness.restores import lose_metadata, restore_server
 from harness.steady_load import MIB
+from harness.tier_site import COLD, assert_holds, put_cold, start_with_photos
 from harness.tiers import (
     add_tier,
     counter,
     names_on_tier,
-    objects_in,
     small_server,
     tier_info,
     wait_for_counts,
     wait_until_disks_are_empty,
 )
 from harness.waiting import wait_until
-from test_restore import lose_metadata, restore_server
 
 pytestmark = [
     pytest.mark.faults,
     pytest.mark.timeout(600),
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs processes that it can kill"),
 ]
-
-COLD = "GLACIER_IR"
-
-
-def start(server):
-    server.disk_count = 1
-    server.start().s3().create_bucket(Bucket="photos")
-    return server
-
-
-def put(server, sizes):
-    bodies, s3 = {key: body_of(key, size) for key, size in sizes.items()}, server.s3()
-    for key, body in bodies.items():
-        s3.put_object(Bucket="photos", Key=key, Body=body, StorageClass=COLD)
-    return bodies
-
-
-def assert_holds(server, bodies):
-    found = objects_in(server.s3(retries=3), "photos")
-    assert [key for key in found | bodies if found.get(key) != bodies.get(key)] == []
 
 
 def wait_for_uploads(server):
@@ -62,11 +41,11 @@ def wait_for_uploads(server):
 
 @pytest.mark.skipif(not WEED.exists(), reason="needs SeaweedFS, which install.py gets with micromamba")
 def test_killing_seaweedfs_or_the_server_during_moves_loses_nothing_and_leaves_no_orphan(own_server, tmp_path):
-    server = start(own_server)
+    server = start_with_photos(own_server)
     with closing(SeaweedFs(tmp_path)) as weed:
         weed.start()
         add_tier(server, "cold", weed.endpoint, "tier", "--bandwidth", "2MiB", "--keep-deleted", "0s")
-        bodies = put(
+        bodies = put_cold(
             server, {"large": 17 * MIB} | {f"small/{number}": 140_000 + 9_999 * number for number in range(20)}
         )
         server.admin.command("class", "set", COLD, "--tier", "cold")
@@ -94,7 +73,7 @@ def test_killing_seaweedfs_or_the_server_during_moves_loses_nothing_and_leaves_n
 
 @pytest.mark.parametrize("backup_knows_the_tier", [True, False])
 def test_a_restored_backup_finds_versions_that_moved_or_were_deleted_later(own_server, tmp_path, backup_knows_the_tier):
-    server, bodies = start(own_server), {}
+    server, bodies = start_with_photos(own_server), {}
     with small_server(tmp_path) as tier:
         tier.s3().create_bucket(Bucket="tier")
 
@@ -103,15 +82,15 @@ def test_a_restored_backup_finds_versions_that_moved_or_were_deleted_later(own_s
             wait_for_counts(server, "cold", versions=versions)
             server.admin.command("class", "unset", COLD)
 
-        bodies |= put(server, {"deleted later": 200_000})
+        bodies |= put_cold(server, {"deleted later": 200_000})
         if backup_knows_the_tier:
             add_tier(server, "cold", tier.endpoint, "tier")
             move_all(1)
-        bodies |= put(server, {"moved later": 200_000})
+        bodies |= put_cold(server, {"moved later": 200_000})
         server.admin.command("metadata", "backup", server.directory / "cairn.backup")
         if not backup_knows_the_tier:
             add_tier(server, "cold", tier.endpoint, "tier")
-        put(server, {"written later": 200_000})
+        put_cold(server, {"written later": 200_000})
         move_all(3)
         server.s3().delete_object(Bucket="photos", Key="deleted later")
         server.admin.command("job", "run", "tiers", "--wait")

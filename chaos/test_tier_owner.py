@@ -9,9 +9,9 @@ import pytest
 
 from harness.deployment import Server
 from harness.foreign_stores import MINIO, Minio
+from harness.tier_site import COLD, assert_holds, put_cold, start_with_photos
 from harness.tiers import add_tier, names_in, names_on_tier, small_server, tier_cli, tier_info, wait_for_counts
 from harness.waiting import wait_until
-from test_tier_faults import COLD, assert_holds, put, start
 
 pytestmark = [
     pytest.mark.faults,
@@ -48,14 +48,14 @@ def snapshot(tmp_path):
 
 
 def start_with_tier(server, tier, *flags):
-    add_tier(start(server), "cold", tier.endpoint, "tier", *flags)
+    add_tier(start_with_photos(server), "cold", tier.endpoint, "tier", *flags)
     server.admin.command("class", "set", COLD, "--tier", "cold")
     return server
 
 
 def move(server, *keys):
     before = tier_info(server, "cold")["versions"]
-    bodies = put(server, dict.fromkeys(keys, 200_000))
+    bodies = put_cold(server, dict.fromkeys(keys, 200_000))
     wait_for_counts(server, "cold", versions=before + len(keys))
     return bodies
 
@@ -87,7 +87,7 @@ def test_an_older_copy_deletes_nothing_and_stops_both_sides_until_one_reclaims(o
     wait_until(lambda: is_contested(copy) and is_contested(server), "both sides name the contest")
     for side in (server, copy):
         side.s3().delete_object(Bucket="photos", Key="deleted")
-        waiting = put(side, {"waiting": 200_000})
+        waiting = put_cold(side, {"waiting": 200_000})
         run_jobs(side)
         assert side.s3().get_object(Bucket="photos", Key="shared")["Body"].read() == shared["shared"]
         assert side.admin.show("tier", "check", "cold")["lost"] == []
@@ -108,7 +108,7 @@ def test_an_older_copy_deletes_nothing_and_stops_both_sides_until_one_reclaims(o
 
 def test_a_copy_from_the_middle_of_a_move_spares_the_finished_object(own_server, tier, snapshot):
     server = start_with_tier(own_server, tier, "--bandwidth", "64KiB")
-    bodies = put(server, {"cat": 200_000})
+    bodies = put_cold(server, {"cat": 200_000})
     wait_for_counts(server, "cold", moving=1)
     copy = snapshot(server)
     wait_for_counts(server, "cold", versions=1)

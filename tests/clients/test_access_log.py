@@ -12,8 +12,8 @@ from harness import manual
 from harness.errors import refused
 from harness.raw_http import connect, send, send_bytes
 from harness.signing import plain
+from harness.telemetry import metrics
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_operating import metrics
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 

@@ -18,10 +18,10 @@ from harness.kept_data import FOLDER, restore
 from harness.oss_sites import OSS_DOMAIN, SiteServer
 from harness.raw_http import connect, read_response, send
 from harness.regions import admin_environment, administer
+from harness.replication import Pair, wait_for_failures
 from harness.sessions import new_client
 from harness.signing import plain
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_replication_admission import Pair, wait_for_failures
 
 SWITCHES = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"]
 ORIGIN = ("Origin", "https://page.test")

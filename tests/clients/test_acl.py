@@ -9,14 +9,12 @@ from botocore import UNSIGNED
 from botocore.config import Config
 
 from harness.accounts import new_account
+from harness.bucket_policies import PUBLIC_BLOCK
 from harness.errors import refused
 from harness.raw_http import send
 from harness.signing import plain
 
 ALL_USERS = "http://acs.amazonaws.com/groups/global/AllUsers"
-PUBLIC_BLOCK = dict.fromkeys(
-    ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"], False
-)
 
 
 @pytest.fixture(scope="module")

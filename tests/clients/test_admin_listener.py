@@ -19,12 +19,13 @@ import pytest
 
 from harness.certificates import Authority
 from harness.deployment import Admin
+from harness.disks import disks_without_metadata, empty
+from harness.load import create_filled_bucket
 from harness.processes import cairn_binary, clean_environment, free_port, run
 from harness.raw_http import connect, read_response, send
 from harness.signing import plain
+from harness.telemetry import wait_for_log_line
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_faults import create_filled_bucket, empty
-from test_healing import disks_without_metadata
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs a server of its own")
 
@@ -62,13 +63,6 @@ def status_code(connection, method="GET", path="/admin/v1/status", headers=()):
     with connection:
         connection.sendall(plain(method, path, "admin", headers=headers).to_bytes())
         return read_response(connection, method).status
-
-
-def wait_for_log_line(server, *words):
-    def is_logged():
-        return any(all(word in line for word in words) for line in server.daemon.log_path.read_text().splitlines())
-
-    wait_until(is_logged, f"a line of the log has {words}")
 
 
 def admin_of_each_role(cluster):

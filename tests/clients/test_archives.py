@@ -10,6 +10,7 @@ from minio import Minio
 from minio.commonconfig import SnowballObject
 
 from harness.accounts import new_account
+from harness.archives import END, EXTRACT, entry, unpack
 from harness.errors import refused
 from harness.files import pattern
 from harness.raw_http import Request, connect, send
@@ -17,22 +18,6 @@ from harness.signing import plain, streaming_put
 from harness.waiting import wait_until
 
 MIB = 1024 * 1024
-EXTRACT = ("x-amz-meta-snowball-auto-extract", "true")
-END = bytes(1024)  # two blocks of zeros end a tar archive
-
-
-def entry(name, body=b"", tar_format=tarfile.PAX_FORMAT, **fields):
-    """Returns the bytes of one tar entry. Concatenate entries to make an archive."""
-    info = tarfile.TarInfo(name)
-    for field, value in {"size": len(body), **fields}.items():
-        setattr(info, field, value)
-    return info.tobuf(tar_format) + body + bytes(-len(body) % 512)
-
-
-def unpack(s3, bucket, archive, metadata=None, **more):
-    """Uploads an archive with the metadata that asks the server to unpack it."""
-    metadata = {"snowball-auto-extract": "true", **(metadata or {})}
-    s3.put_object(Bucket=bucket, Key="in/archive.tar", Body=archive, Metadata=metadata, **more)
 
 
 def contents(s3, bucket):

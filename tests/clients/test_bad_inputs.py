@@ -14,7 +14,8 @@ import pytest
 
 from bad_inputs import FILL, IN_OTHER_FILES, NO_CLIENT_TEST, ROWS, TABLE
 from bad_inputs.table import Arena, Raw
-from conftest import NEXT_TEST, new_bucket_name, remove_bucket
+from conftest import NEXT_TEST, remove_bucket
+from harness.accounts import new_bucket_name
 from harness.checksums import checksum
 from harness.fingerprint import bucket_fingerprint, buckets_of, whole_fingerprint
 from harness.parts import parameters_of

@@ -7,21 +7,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness.browser import Browser
+from harness.browser import BYTES, Browser, allow_origin, page_bytes
+from harness.dropin import dropin
 from harness.places import CACHE
 from harness.processes import run
-from test_minio_defaults import dropin
 
 pytestmark = pytest.mark.client("chromium")
 
 PART = 5 << 20
-# The page and the test both compute a body from its length, so the test sends only the length to the page.
-BYTES = "const bytes = length => Uint8Array.from({length}, (_, at) => (at * 7 + (at >> 8)) & 255);"
-
-
-def page_bytes(length):
-    """Returns the same bytes as the JavaScript function in BYTES."""
-    return bytes((at * 7 + (at >> 8)) & 255 for at in range(length))
 
 
 @pytest.fixture(scope="module")
@@ -40,21 +33,8 @@ def browser(work_directory):
 @pytest.fixture
 def open_bucket(s3, bucket, browser):
     """A bucket with a CORS rule that allows direct uploads."""
-    allow(s3, bucket, browser.origin)
+    allow_origin(s3, bucket, browser.origin)
     return bucket
-
-
-def allow(s3, bucket, origin, **changes):
-    """Sets a CORS rule for pages of one origin."""
-    rule = {
-        "AllowedOrigins": [origin],
-        "AllowedMethods": ["GET", "PUT", "POST"],
-        "AllowedHeaders": ["*"],
-        "ExposeHeaders": ["ETag"],
-        "MaxAgeSeconds": 60,
-        **changes,
-    }
-    s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
 
 
 PUT = """
@@ -98,14 +78,14 @@ def test_the_browser_blocks_uploads_to_a_bucket_without_cors_rules(browser, s3, 
 
 
 def test_the_browser_blocks_uploads_if_the_cors_rule_names_another_origin(browser, s3, bucket):
-    allow(s3, bucket, "http://127.0.0.3:8080")
+    allow_origin(s3, bucket, "http://127.0.0.3:8080")
     answer = browser.run(PUT, url=put_url(s3, bucket), body="x")
     assert answer["failed"] == "TypeError", answer
     assert "Contents" not in s3.list_objects_v2(Bucket=bucket)
 
 
 def test_a_header_that_is_not_exposed_stays_hidden(browser, s3, bucket):
-    allow(s3, bucket, "*", ExposeHeaders=[])
+    allow_origin(s3, bucket, "*", ExposeHeaders=[])
     answer = browser.run(PUT, url=put_url(s3, bucket), body="x")
     assert (answer["status"], answer["etag"]) == (200, None)
 

@@ -9,10 +9,20 @@ from urllib.parse import unquote, urlsplit
 
 import pytest
 
-from conftest import new_bucket_name, remove_bucket
+from conftest import remove_bucket
 from harness import manual
-from harness.accounts import Keys, admin_cli, new_account
-from harness.bucket_logs import HOURLY, JOURNAL, allow_logs, call, flush, lines_in, set_logging, text_in
+from harness.accounts import Keys, admin_cli, new_account, new_bucket_name
+from harness.bucket_logs import (
+    HOURLY,
+    JOURNAL,
+    allow_logs,
+    call,
+    flush,
+    lines_in,
+    logged_in_new_target,
+    set_logging,
+    text_in,
+)
 from harness.errors import refused
 from harness.kept_data import FOLDER, restore
 from harness.keys import AWKWARD_KEYS
@@ -21,9 +31,9 @@ from harness.processes import run
 from harness.raw_http import send, send_bytes
 from harness.regions import SmallServer
 from harness.signing import plain
+from harness.telemetry import metrics
 from harness.waiting import wait_until
-from test_operating import metrics
-from test_website import Site, with_website_port
+from harness.websites import Site, with_website_port
 
 BOTH_KINDS = pytest.mark.parametrize("kind", ["", JOURNAL], ids=["access", "journal"])
 NAME = r"\d{4}(-\d\d){5}-[0-9A-F]{24}"
@@ -51,15 +61,6 @@ def enable(s3, source, target, **more):
     wanted = {"TargetBucket": target, "TargetPrefix": "log/"} | more
     s3.put_bucket_logging(Bucket=source, BucketLoggingStatus={"LoggingEnabled": wanted})
     return wanted
-
-
-def logged_in_new_target(store, source):
-    """Gives `source` an access log that only a flush delivers. Returns the target."""
-    s3, target = store.s3(), new_bucket_name()
-    s3.create_bucket(Bucket=target)
-    allow_logs(s3, target)
-    set_logging(store, source, target, HOURLY)
-    return target
 
 
 def written_keys(s3, target):

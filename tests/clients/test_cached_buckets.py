@@ -6,11 +6,13 @@ import functools
 import pytest
 
 from conftest import remove_bucket
+from harness import object_lock
 from harness.accounts import new_account
+from harness.bucket_policies import PUBLIC_BLOCK, aws, set_policy, statement
 from harness.errors import refused
-from test_acl import PUBLIC_BLOCK
-from test_object_lock import bucket_with_lock, in_days  # noqa: F401
-from test_policy import aws, set_policy, statement
+from harness.object_lock import in_days
+
+bucket_with_lock = object_lock.bucket_with_lock
 
 VERSION_RIGHTS = ["s3:GetObject", "s3:DeleteObjectVersion", "s3:PutObjectRetention"]
 

@@ -6,31 +6,14 @@ import pytest
 
 from harness import manual
 from harness.accounts import Keys, Refused, new_account, random_name
+from harness.compartments import compartment, environment_of, move, within
 from harness.errors import refused
 from harness.identity import allow, code_of, deny, minio_admin, policy, temporary
 from harness.kept_data import FOLDER, restore
-from harness.processes import cairn_binary, clean_environment, run
 from harness.raw_http import send
 from harness.regions import admin_environment
 from harness.signing import plain
 from harness.waiting import wait_until
-
-
-def environment_of(store, keys):
-    return clean_environment(
-        CAIRN_S3_ENDPOINT=store.endpoint, AWS_ACCESS_KEY_ID=keys.access_key, AWS_SECRET_ACCESS_KEY=keys.secret_key
-    )
-
-
-def compartment(store, keys, *words):
-    done = run([cairn_binary(), "compartment", *words], environment_of(store, keys), check=False)
-    if done.returncode:
-        raise Refused(words, done)
-    return done.stdout.decode().strip()
-
-
-def move(tenant, path):
-    compartment(tenant.store, tenant.account, "move", tenant.bucket, path)
 
 
 def show(tenant, bucket=None):
@@ -44,10 +27,6 @@ def put_document(tenant, keys, elements):
     request = plain("PUT", f"/{tenant.bucket}", store.host, [("compartment", None)], headers, body)
     answer = send(store.address, store.signer(access_key=keys.access_key, secret_key=keys.secret_key).sign(request))
     return answer.status, answer.xml().findtext("Code") if answer.body else None
-
-
-def within(path):
-    return {"StringEquals": {"cairn:Compartment": path}}
 
 
 def test_the_policy_of_the_manual_follows_a_bucket_that_moves(store, tenant):

@@ -17,6 +17,7 @@ from botocore.exceptions import ClientError
 from harness.accounts import AdminCli
 from harness.accounts import Refused as CommandRefused
 from harness.checksums import md5_base64, md5_hex
+from harness.encryption import CUSTOMER, KEY, OTHER_CUSTOMER, OTHER_KEY, WRITE, read_options
 from harness.errors import refused
 from harness.files import pattern
 from harness.queries import select
@@ -24,26 +25,10 @@ from harness.raw_http import send
 from harness.signing import plain
 from harness.waiting import wait_until
 
-KEY = bytes(range(32))
-OTHER_KEY = bytes(range(1, 33))
-CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": KEY}
-OTHER_CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": OTHER_KEY}
 CONTEXT = base64.b64encode(b'{"purpose":"a test"}').decode()
-WRITE = {
-    "plain": {},
-    "SSE-S3": {"ServerSideEncryption": "AES256"},
-    "SSE-KMS": {"ServerSideEncryption": "aws:kms"},
-    "DSSE-KMS": {"ServerSideEncryption": "aws:kms:dsse"},
-    "SSE-C": CUSTOMER,
-}
 ENCRYPTED = [kind for kind in WRITE if kind != "plain"]
 SEGMENT = 64 * 1024  # a body is encrypted in segments of this size
 SIZES = [0, 1, 100, 16 * 1024, SEGMENT - 1, SEGMENT, SEGMENT + 1, 1_000_003, 5 * 1024 * 1024]
-
-
-def read_options(kind):
-    """Returns the options needed to read an object with this encryption."""
-    return CUSTOMER if kind == "SSE-C" else {}
 
 
 def header_options(customer):

@@ -16,8 +16,8 @@ from harness.queries import select
 from harness.regions import admin_environment
 from harness.tiers import add_tier, counter, small_server, wait_for_counts
 from harness.waiting import wait_until
+from harness.watches import next_event, watch
 from harness.webhook import HANG, Webhook, backlogs, held_events, notify, queue, wait_until_drained
-from test_watch import next_event, watch
 
 PUT, DELETE, MARKER = "ObjectCreated:Put", "ObjectRemoved:Delete", "ObjectRemoved:DeleteMarkerCreated"
 FAMILIES = "ObjectCreated ObjectRemoved ObjectTagging ObjectAcl ObjectRetention MultipartUpload LifecycleExpiration"

@@ -16,43 +16,15 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from harness import manual
 from harness.accounts import Keys, Refused, admin_cli, create_fixed_key
 from harness.default_class import default_class_of, put_default_class
-from harness.errors import refused
+from harness.errors import refused, status_of
+from harness.failover import ALLOW_ALL, PHOTOS, PUBLIC_READ, follow, prepare
 from harness.migration import Migrate
 from harness.processes import cairn_binary
 from harness.regions import admin_environment, administer, versions_of, wait_for_object
 from harness.waiting import DEADLINE_SECONDS, wait_until
 from harness.webhook import Webhook, notify, queue
-
-PHOTOS = {"Bucket": "photos"}
-ALLOW_ALL = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
-PUBLIC_READ = {
-    "Version": "2012-10-17",
-    "Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}],
-}
-
-
-def follow(store, heading, words=""):
-    """Finds the code block with `words` under `heading` in docs/operate/failover.md. Runs it and returns the output."""
-    return manual.run(heading, words, environment=admin_environment(store), seconds=DEADLINE_SECONDS)
-
-
-def prepare(regions):
-    """Links the regions, and prepares the account `shop` and its bucket `photos` for a failover. Returns `shop`."""
-    shop = admin_cli(regions.link().east).account("shop")
-    shop.client(regions.east).create_bucket(**PHOTOS)
-    follow(regions.east, "Prepare for a failover")
-    regions.wait_in_step("photos")
-    return shop
-
-
-def status_of(call, **request):
-    try:
-        return call(**request)["ResponseMetadata"]["HTTPStatusCode"]
-    except ClientError as error:
-        return error.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
 def assert_refuses_writes(s3, bucket="photos"):

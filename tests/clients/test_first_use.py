@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from conftest import new_bucket_name
+from harness.accounts import new_bucket_name
 from harness.certificates import Authority
 from harness.deployment import Server
 from harness.processes import (

@@ -19,12 +19,11 @@ from harness.oss_clients import oss_bucket
 from harness.raw_http import send
 from harness.regions import wait_for_object
 from harness.releases import PREVIOUS_BINARY
+from harness.replication import KMS_OBJECTS, ON, Pair, create_versioned, rule, set_rules, wait_for_failures
 from harness.signing import plain
+from harness.upgrades import PreviousServer
 from harness.waiting import wait_until
-from test_namesakes import PreviousServer
-from test_replication_admission import KMS_OBJECTS, Pair, wait_for_failures
-from test_replication_rules import ON, create_versioned, rule, set_rules
-from test_watch import watch
+from harness.watches import watch
 
 OPEN = {"x-oss-object-acl": "public-read-write"}
 OSS_USERS = {"Type": "Group", "URI": "urn:cairn:oss:groups/global/AllUsers"}

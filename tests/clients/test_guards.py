@@ -11,20 +11,21 @@ from datetime import timedelta
 import pytest
 from botocore.exceptions import ClientError
 
-from harness import forms, pictures
+from harness import forms, object_lock, pictures
 from harness.accounts import admin_cli, new_account, random_name
+from harness.archives import END, EXTRACT, entry
+from harness.bucket_policies import PUBLIC_BLOCK, aws, set_policy, statement
 from harness.errors import refused
 from harness.files import pattern
 from harness.kept_data import FOLDER, restore
+from harness.object_lock import in_days
 from harness.oss_clients import oss_bucket
 from harness.oss_signing import oss_signer
 from harness.raw_http import connect, read_response, send
 from harness.signing import now, plain
 from harness.waiting import wait_until
-from test_acl import PUBLIC_BLOCK
-from test_archives import END, EXTRACT, entry
-from test_object_lock import bucket_with_lock, in_days  # noqa: F401
-from test_policy import aws, set_policy, statement
+
+bucket_with_lock = object_lock.bucket_with_lock
 
 KEY = "guarded"
 BODY = pattern(20_000, "guards")
@@ -216,7 +217,7 @@ def scene(store, bucket):
 
 
 @pytest.fixture
-def locked(store, bucket_with_lock):  # noqa: F811
+def locked(store, bucket_with_lock):
     return Scene(store, bucket_with_lock)
 
 

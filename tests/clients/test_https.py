@@ -13,21 +13,21 @@ import pytest
 from botocore.config import Config
 
 from harness.bucket_logs import allow_logs, lines_in
+from harness.bucket_policies import set_policy, statement
 from harness.deployment import DOMAIN, Admin, Server
 from harness.processes import cairn_binary, root_environment, run
 from harness.raw_http import connect, read_response, send
 from harness.sessions import new_client
 from harness.signing import plain
+from harness.telemetry import wait_for_log_line
+from harness.tls import ELLIPTIC, issue, new_certificate
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_admin_listener import wait_for_log_line
-from test_policy import set_policy, statement
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs servers of its own")
 
 # The servers trust PROXY but not STRANGER. CLIENT is the address that a proxy reports for its client.
 PROXY, STRANGER, CLIENT = "127.0.0.5", "127.0.0.9", "192.0.2.7"
 FORWARDED = [("X-Forwarded-For", CLIENT), ("X-Forwarded-Proto", "https")]
-ELLIPTIC = ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
 CUSTOMER_KEY = [  # 32 zero bytes
     ("x-amz-server-side-encryption-customer-algorithm", "AES256"),
     ("x-amz-server-side-encryption-customer-key", "A" * 43 + "="),
@@ -43,16 +43,6 @@ FACTS = {
     "1.2": {"NumericEquals": {"s3:TlsVersion": 1.2}},
     "1.3": {"NumericGreaterThan": {"s3:TlsVersion": "1.2"}},
 }
-
-
-def new_certificate(folder, name, algorithm, *more):
-    files = ["-keyout", f"{name}.key", "-out", f"{name}.crt"]
-    run(["openssl", "req", "-x509", "-nodes", "-subj", f"/CN={name}", "-newkey", *algorithm, *files, *more], cwd=folder)
-
-
-def issue(folder, name, hosts, algorithm=ELLIPTIC):
-    extensions = ["-addext", f"subjectAltName={hosts}", "-addext", "basicConstraints=CA:FALSE"]
-    new_certificate(folder, name, algorithm, "-CA", "ca.crt", "-CAkey", "ca.key", *extensions)
 
 
 @pytest.fixture(scope="module")

@@ -4,24 +4,18 @@ import pytest
 
 from harness.accounts import Refused, admin_cli
 from harness.errors import refused
+from harness.failover import PHOTOS, prepare
 from harness.identity import BUILT_IN, Tenant, allow, code_of, deny, policy, temporary
 from harness.kept_data import FOLDER, restore
 from harness.regions import SmallServer, two_regions
+from harness.upgrades import finish_upgrade
 from harness.waiting import wait_until
-from test_failover import PHOTOS, prepare
 
 
 class ServerOfFormat1(SmallServer):
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
         restore(self, FOLDER / "format-1")
-
-
-def finish_upgrade(server):
-    server.stop()
-    server.extra += ["--finish-upgrade-after", "0s"]
-    iam = server.start().client("iam")
-    wait_until(lambda: code_of(iam.list_users) is None, "the upgrade is finished")
 
 
 def details(iam):

@@ -10,8 +10,7 @@ from email.utils import parsedate_to_datetime
 
 import pytest
 
-from conftest import new_bucket_name
-from harness.accounts import admin_cli, new_account
+from harness.accounts import admin_cli, new_account, new_bucket_name
 from harness.errors import refused
 from harness.fingerprint import keys_of
 from harness.inventory import all_fields, allow_reports, checksum_keys, listed_versions, put_inventory, wait_for_report

@@ -12,8 +12,8 @@ from harness.kept_migrations import check_migrations
 from harness.kept_oss import check_oss
 from harness.releases import STAND_IN, THIS_BUILD, format_of, running, upgrade_command, upgrade_status
 from harness.waiting import wait_until
+from harness.watches import watch
 from harness.webhook import notify
-from test_watch import watch
 
 pytestmark = pytest.mark.faults
 

@@ -5,12 +5,11 @@ import pytest
 from harness import manual
 from harness.accounts import AdminCli
 from harness.brokers import PASSWORD, USER, Kafka, RabbitMq, running
+from harness.dropin import dropin, notify, trusting
 from harness.regions import admin_environment
+from harness.targets import check_delivery, check_tls_and_login, probe, sizes_by_key, subscribe
 from harness.tiers import small_server
 from harness.waiting import wait_until
-from test_minio_defaults import dropin
-from test_minio_events import notify, trusting
-from test_targets import check_delivery, check_tls_and_login, probe, sizes_by_key, subscribe
 
 pytestmark = pytest.mark.xdist_group("large-brokers")
 

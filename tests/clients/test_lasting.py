@@ -12,11 +12,11 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 from oss2.models import BucketWebsite, Condition, Redirect, RoutingRule
 
-import test_replication_rules as replication
-from harness import forms
+from harness import forms, replication
 from harness.accounts import Keys, admin_cli, random_name
 from harness.bucket_logs import allow_logs, document, text_in
 from harness.console_http import Visitor
+from harness.failover import PHOTOS, prepare
 from harness.identity import Tenant, allow, code_of, deny, minio_admin, policy, trusting
 from harness.inventory import put_inventory, wait_for_report
 from harness.lifecycle import keys_of, rule, set_rules, set_versioning, walk
@@ -30,7 +30,6 @@ from harness.sign_on import PrivateAuthority, Provider, SigningKey
 from harness.signing import UNSIGNED, plain
 from harness.waiting import DEADLINE_SECONDS, wait_until
 from harness.webhook import Webhook, backlogs, held_events, notify, queue
-from test_failover import PHOTOS, prepare
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 

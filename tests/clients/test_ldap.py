@@ -10,39 +10,25 @@ import pytest
 import urllib3
 from minio.credentials import LdapIdentityProvider
 
-from harness import manual
+from harness import manual, sign_on
 from harness.accounts import Refused, admin_cli
 from harness.identity import Temporary, Tenant, allow, code_of, deny, policy
 from harness.kept_data import FOLDER, restore
 from harness.processes import free_port
 from harness.regions import SmallServer, admin_environment
-from harness.sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, SUFFIX, USER_PASSWORD, PrivateAuthority, Slapd
+from harness.sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, SUFFIX, USER_PASSWORD
+from harness.traces import receiving
 from harness.waiting import wait_until
-from test_traces import receiving
 
 pytestmark = pytest.mark.xdist_group("ldap")
+
+authority, slapd = sign_on.authority, sign_on.slapd
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
     with closing(SmallServer(tmp_path_factory.mktemp("ldap"))) as server:
         yield server.start()
-
-
-@pytest.fixture(scope="module")
-def authority(tmp_path_factory):
-    return PrivateAuthority(tmp_path_factory.mktemp("authority"))
-
-
-@pytest.fixture
-def slapd(request, tmp_path, authority):
-    slapd = Slapd(tmp_path, authority)
-    request.addfinalizer(slapd.daemon.kill)
-    slapd.alice = slapd.user("alice")
-    slapd.editors = slapd.group("editors", slapd.alice)
-    slapd.password_file = tmp_path / "ldap-password"
-    slapd.password_file.write_text(f"{READER_PASSWORD}\r\n")
-    return slapd
 
 
 def connect(store, slapd, *options):

@@ -7,19 +7,20 @@ from contextlib import closing, contextmanager
 
 import pytest
 
+from harness.bucket_policies import set_policy, statement
 from harness.devices import Device
 from harness.errors import refused
 from harness.lifecycle import NEVER, PAST, entries_of, rule, set_rules, set_versioning, walk, walk_job
 from harness.load import body_of
 from harness.processes import http_answer
+from harness.tier_site import BODY, COLD, Site, at
 from harness.tiers import counter, small_server, tier_info
 from harness.waiting import wait_until
 from harness.wire import Wire
-from test_policy import set_policy, statement
-from test_tiers import BODY, COLD, MIB, Site, at
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs servers of its own")
 
+MIB = 1 << 20
 SHORT_DAYS = ("--lifecycle-day", "1s")
 
 

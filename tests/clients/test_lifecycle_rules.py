@@ -4,7 +4,7 @@ bad_inputs/lifecycle.py has the errors."""
 import json
 import re
 from contextlib import closing
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, timedelta
 from email.utils import format_datetime
 from urllib.parse import unquote
 
@@ -12,36 +12,14 @@ import pytest
 
 from harness import forms
 from harness.accounts import new_account
+from harness.archives import END, entry, unpack
 from harness.clients.aws_cli import AwsCli
 from harness.default_class import default_class_of, put_default_class
 from harness.errors import refused
 from harness.kept_data import FOLDER, restore
-from harness.lifecycle import set_rules
+from harness.lifecycle import ALL_ACTIONS, FUTURE, MINIMUM, TAG, bare_rule, expiry, rules_of, set_rules
 from harness.raw_http import send
 from harness.tiers import add_tier, small_server
-from test_archives import END, entry, unpack
-
-TAG = {"Key": "kind", "Value": "scratch"}
-FUTURE = datetime(2099, 1, 1, tzinfo=UTC)
-MINIMUM = "TransitionDefaultMinimumObjectSize"
-ALL_ACTIONS = {
-    "Transitions": [{"Days": 40, "StorageClass": "GLACIER"}, {"Days": 0, "StorageClass": "STANDARD_IA"}],
-    "Expiration": {"Days": 365},
-    "NoncurrentVersionTransitions": [{"NoncurrentDays": 0, "StorageClass": "GLACIER_IR", "NewerNoncurrentVersions": 1}],
-    "NoncurrentVersionExpiration": {"NoncurrentDays": 7, "NewerNoncurrentVersions": 100},
-}
-
-
-def rule(name, **fields):
-    return {"ID": name, "Status": "Enabled", **fields}
-
-
-def expiry(name, days, **conditions):
-    return rule(name, Filter=conditions, Expiration={"Days": days})
-
-
-def rules_of(s3, bucket):
-    return s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
 
 
 def midnight_after(time, days):
@@ -76,14 +54,14 @@ def write_in_every_way(store, s3, bucket):
 def test_every_form_of_rule_comes_back_as_sent_and_is_deleted(s3, bucket):
     sizes = {"ObjectSizeGreaterThan": 0, "ObjectSizeLessThan": 5 << 40}
     rules = [
-        rule(
+        bare_rule(
             "all", Filter={"And": {"Prefix": " a&<", "Tags": [TAG, {"Key": "a", "Value": ""}], **sizes}}, **ALL_ACTIONS
         ),
-        rule("date", Prefix="old/", Expiration={"Date": FUTURE}, Status="Disabled"),
-        rule("moves", Filter={"Tag": TAG}, Transitions=[{"Date": FUTURE, "StorageClass": "DEEP_ARCHIVE"}]),
-        rule("markers", Filter={}, Expiration={"ExpiredObjectDeleteMarker": True}),
-        rule("no markers", Filter={"Prefix": ""}, Expiration={"ExpiredObjectDeleteMarker": False}),
-        rule("uploads", AbortIncompleteMultipartUpload={"DaysAfterInitiation": 7}),
+        bare_rule("date", Prefix="old/", Expiration={"Date": FUTURE}, Status="Disabled"),
+        bare_rule("moves", Filter={"Tag": TAG}, Transitions=[{"Date": FUTURE, "StorageClass": "DEEP_ARCHIVE"}]),
+        bare_rule("markers", Filter={}, Expiration={"ExpiredObjectDeleteMarker": True}),
+        bare_rule("no markers", Filter={"Prefix": ""}, Expiration={"ExpiredObjectDeleteMarker": False}),
+        bare_rule("uploads", AbortIncompleteMultipartUpload={"DaysAfterInitiation": 7}),
         expiry("side by side", 2**31 - 1, Prefix="a/", Tag=TAG, **sizes),
     ]
     set_rules(s3, bucket, *rules)
@@ -110,7 +88,8 @@ def test_the_minimum_size_is_kept_until_the_next_rules(s3, bucket):
 def test_a_thousand_large_rules_fit(store, s3, bucket):
     tags = [{"Key": f"{n:050}", "Value": "v" * 50} for n in range(10)]
     rules = [
-        rule(f"{n:0255}", Filter={"And": {"Prefix": f"{n:01024}", "Tags": tags}}, **ALL_ACTIONS) for n in range(1000)
+        bare_rule(f"{n:0255}", Filter={"And": {"Prefix": f"{n:01024}", "Tags": tags}}, **ALL_ACTIONS)
+        for n in range(1000)
     ]
     set_rules(s3, bucket, *rules)
     other = store.s3(gateway=1)
@@ -158,7 +137,7 @@ def test_the_expiration_follows_rules_and_tags_at_once_and_only_for_the_current_
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     old, new = (other.put_object(**at, Tagging="kind=scratch") for _ in range(2))
     assert "Expiration" not in new
-    set_rules(s3, bucket, rule("date", Filter={"Tag": TAG}, Expiration={"Date": FUTURE}))
+    set_rules(s3, bucket, bare_rule("date", Filter={"Tag": TAG}, Expiration={"Date": FUTURE}))
     assert other.head_object(**at)["Expiration"] == notice(FUTURE, "date")
     assert "Expiration" not in other.head_object(**at, VersionId=old["VersionId"])
     s3.delete_object_tagging(**at)
@@ -166,7 +145,9 @@ def test_the_expiration_follows_rules_and_tags_at_once_and_only_for_the_current_
 
 
 def test_uploads_tell_when_they_are_aborted(s3, bucket):
-    set_rules(s3, bucket, rule("old uploads", Prefix="a/", AbortIncompleteMultipartUpload={"DaysAfterInitiation": 2}))
+    set_rules(
+        s3, bucket, bare_rule("old uploads", Prefix="a/", AbortIncompleteMultipartUpload={"DaysAfterInitiation": 2})
+    )
     created = s3.create_multipart_upload(Bucket=bucket, Key="a/k")
     began = s3.list_multipart_uploads(Bucket=bucket)["Uploads"][0]["Initiated"]
     for answer in (created, s3.list_parts(Bucket=bucket, Key="a/k", UploadId=created["UploadId"])):
@@ -183,7 +164,7 @@ def test_a_rule_id_stays_text_in_headers(s3, bucket):
 
 @pytest.mark.client("awscli")
 def test_awscli_sets_reads_and_deletes_lifecycle_rules(store, s3, bucket, tmp_path):
-    rules, at = [rule("logs", Filter={"Prefix": "logs/"}, **ALL_ACTIONS)], ["--bucket", bucket]
+    rules, at = [bare_rule("logs", Filter={"Prefix": "logs/"}, **ALL_ACTIONS)], ["--bucket", bucket]
     with closing(AwsCli(store, tmp_path)) as aws:
         document = json.dumps({"Rules": rules})
         aws.run("s3api", "put-bucket-lifecycle-configuration", *at, "--lifecycle-configuration", document)

@@ -12,34 +12,19 @@ import pytest
 from botocore.exceptions import ClientError
 
 from harness import manual
-from harness.processes import Daemon, cairn_binary, clean_environment, free_port, http_status, run
-from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_archives import entry as tar_entry
-from test_minio_dropin import buckets, change_times, client
+from harness.archives import entry as tar_entry
+from harness.dropin import PASSWORD, ROOT, USER, buckets, client, minio
+from harness.files import change_times
+from harness.processes import cairn_binary, clean_environment, free_port, http_status, run
+from harness.waiting import DEADLINE_SECONDS
 
 pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes"),
     pytest.mark.xdist_group("minio-commands"),
 ]
 
-USER, PASSWORD = "tester", "-with/odd@signs:+"
-ROOT = {"MINIO_ROOT_USER": USER, "MINIO_ROOT_PASSWORD": PASSWORD}
 TREE = {"a b+c%20&<ü>.txt": b"odd", "empty": b"", "css/site.css": b"p {}"}
 MIB = 1 << 20
-
-
-@contextmanager
-def minio(links, data, flags=(), cwd=None, **variables):
-    """Runs `minio server`, and yields its URL."""
-    address = f"127.0.0.1:{free_port()}"
-    command = [links / "minio", "server", links / data, "--address", address, "--console-address", "127.0.0.1:0"]
-    environment = clean_environment(HOME=str(links), **{"CAIRN_ADMIN_LISTEN": "127.0.0.1:0", **variables})
-    daemon = Daemon([*command, *flags], links / f"{data}.log", environment, cwd)
-    try:
-        wait_until(lambda: daemon.require_running() and http_status(f"http://{address}"), "the server answers")
-        yield f"http://{address}"
-    finally:
-        daemon.kill()
 
 
 @pytest.fixture(scope="module")

@@ -7,11 +7,11 @@ import re
 import pytest
 
 from harness import minio_requests
+from harness.dropin import dropin
+from harness.mc import Mc
 from harness.places import CACHE, CHECKOUT
 from harness.processes import http_status
 from harness.waiting import wait_until
-from test_minio_defaults import dropin
-from test_minio_tools import Mc
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 

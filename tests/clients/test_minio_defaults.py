@@ -11,14 +11,13 @@ from botocore.exceptions import ClientError
 from harness.accounts import Keys
 from harness.console_http import Visitor
 from harness.deployment import Deployment
+from harness.dropin import PASSWORD, ROOT, USER, buckets, client, dropin, minio
 from harness.errors import refused
 from harness.identity import allow, policy
 from harness.processes import Daemon, cairn_binary, clean_environment, free_port, http_status, run, wait_ready
 from harness.raw_http import send
 from harness.signing import plain
-from test_https import ELLIPTIC, new_certificate
-from test_minio_commands import PASSWORD, ROOT, USER, minio
-from test_minio_dropin import buckets, client
+from harness.tls import ELLIPTIC, new_certificate
 
 pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes"),
@@ -39,15 +38,6 @@ PRESETS = {
     "MINIO_UPDATE_MINISIGN_PUBKEY": "key",
     "MINIO_CONFIG_ENV_FILE": "config.env",
 }
-
-
-@contextmanager
-def dropin(folder, data, **options):
-    """Runs `minio server` with the bucket `site`, and yields it as a store."""
-    with minio(folder, data, MINIO_DEFAULT_BUCKETS="site", **ROOT, **options) as url:
-        store = Deployment()
-        store.endpoints, store.access_key, store.secret_key = [url], USER, PASSWORD
-        yield store
 
 
 @pytest.fixture(scope="module")

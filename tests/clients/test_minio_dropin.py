@@ -11,11 +11,12 @@ import pytest
 
 from harness import manual
 from harness.console_http import Visitor
-from harness.deployment import Deployment
+from harness.dropin import buckets, client
+from harness.files import change_times
 from harness.images import CAIRN, CAIRN_MINIO
 from harness.processes import http_status, run
+from harness.tls import ELLIPTIC, issue, new_certificate
 from harness.waiting import wait_until
-from test_https import ELLIPTIC, issue, new_certificate
 
 pytestmark = [
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes"),
@@ -98,22 +99,6 @@ def project(podman, work_directory):
         yield project
     finally:
         project("down", "--timeout=0", "--volumes")
-
-
-def change_times(folder):
-    """Returns {path: ctime} for a folder and everything in it. A file gets a new ctime whenever its content, owner or
-    mode changes."""
-    return {path: path.stat().st_ctime_ns for path in [folder, *folder.rglob("*")]}
-
-
-def client(endpoint, access_key="minioadmin", secret_key="minioadmin"):
-    store = Deployment()
-    store.endpoints, store.access_key, store.secret_key = [endpoint], access_key, secret_key
-    return store.s3()
-
-
-def buckets(s3):
-    return [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
 
 
 def test_the_usual_command_serves_the_console_on_9001_and_logs_its_warnings(project):

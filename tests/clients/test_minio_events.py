@@ -7,31 +7,18 @@ import pytest
 
 from harness import manual
 from harness.brokers import PASSWORD, USER, Certificates, Nats, Redis, running
+from harness.dropin import dropin, minio, notify, trusting
 from harness.errors import refused
+from harness.foreign_stores import MC
 from harness.kept_data import FOLDER, restore
+from harness.mc import needs_real_mc
 from harness.processes import clean_environment, free_port, run
+from harness.targets import guarded_webhook, subscribe
 from harness.waiting import wait_until
-from test_minio_commands import minio
-from test_minio_defaults import dropin
-from test_minio_ilm import needs_real_mc
-from test_minio_tools import MC
-from test_targets import guarded_webhook, subscribe
 
 pytestmark = pytest.mark.xdist_group("minio-events")
 
 WEBHOOK = "arn:minio:sqs::PRIMARY:webhook"
-
-
-def notify(kind, suffix="", **settings):
-    return {f"MINIO_NOTIFY_{kind}_{name}{suffix}": str(value) for name, value in {"ENABLE": "on", **settings}.items()}
-
-
-def trusting(folder, *certificates):
-    """Returns the flags of `minio server` that make it trust these authorities."""
-    (folder / "CAs").mkdir()
-    for number, trusted in enumerate(certificates):
-        shutil.copy(trusted.authority, folder / "CAs" / f"{number}.crt")
-    return ["--certs-dir", folder]
 
 
 @pytest.fixture(scope="module")

@@ -6,13 +6,11 @@ import shlex
 import pytest
 
 from harness.errors import refused
-from harness.lifecycle import keys_of, set_rules
+from harness.foreign_stores import MC
+from harness.lifecycle import ALL_ACTIONS, FUTURE, MINIMUM, TAG, bare_rule, expiry, keys_of, rules_of, set_rules
+from harness.mc import needs_real_mc
 from harness.processes import clean_environment, run
 from harness.waiting import wait_until
-from test_lifecycle_rules import ALL_ACTIONS, FUTURE, MINIMUM, TAG, expiry, rule, rules_of
-from test_minio_tools import MC
-
-needs_real_mc = pytest.mark.skipif(not MC.exists(), reason="needs MinIO's mc: run `tests/clients/install.py sdks`")
 
 
 def ilm_of(program, store, home):
@@ -51,8 +49,8 @@ def test_mc_adds_lists_exports_imports_and_removes_rules(ilm, s3, bucket):
     noncurrent = {"NoncurrentVersionExpiration": {"NoncurrentDays": 3, "NewerNoncurrentVersions": 2}}
     expected = [
         expiry(ids[0], 7, And={"Prefix": "logs/", "Tags": [TAG], **sizes}),
-        rule(ids[1], Filter={"Prefix": ""}, Expiration={"ExpiredObjectDeleteMarker": True}, **noncurrent),
-        rule(ids[2], Filter={"Prefix": "cold/"}, Transitions=[{"Days": 30, "StorageClass": "GLACIER"}]),
+        bare_rule(ids[1], Filter={"Prefix": ""}, Expiration={"ExpiredObjectDeleteMarker": True}, **noncurrent),
+        bare_rule(ids[2], Filter={"Prefix": "cold/"}, Transitions=[{"Days": 30, "StorageClass": "GLACIER"}]),
         expiry(ids[3], 1, Prefix="tmp/"),
     ]
     assert rules_of(s3, bucket) == expected
@@ -89,19 +87,22 @@ def test_mc_selects_a_tag_with_an_empty_value(ilm, s3, bucket):
 
 def test_mc_imports_rules_with_zero_values(ilm, s3, bucket):
     current = expiry("a", 3, Prefix="a/")
-    noncurrent = rule("b", Filter={"Prefix": "b/"}, NoncurrentVersionExpiration={"NoncurrentDays": 3})
+    noncurrent = bare_rule("b", Filter={"Prefix": "b/"}, NoncurrentVersionExpiration={"NoncurrentDays": 3})
     zeros = {"Prefix": "", "Expiration": {"Days": 3, "ExpiredObjectDeleteMarker": False}}
     ilm(f"import c/{bucket}", json.dumps({"Rules": [current | zeros, noncurrent | {"Expiration": {}}]}))
     assert rules_of(s3, bucket) == [current, noncurrent]
 
 
 def test_mc_imports_a_rule_for_the_whole_bucket_without_a_filter(ilm, s3, bucket):
-    ilm(f"import c/{bucket}", json.dumps({"Rules": [rule("all", Expiration={"Days": 3})]}))
+    ilm(f"import c/{bucket}", json.dumps({"Rules": [bare_rule("all", Expiration={"Days": 3})]}))
     assert rules_of(s3, bucket)[0]["Filter"] in ({}, {"Prefix": ""})
 
 
 def test_cairns_mc_keeps_other_rules_and_adds_an_equal_rule_once(own_ilm, s3, bucket):
-    kept = [rule("a\nb", Filter={"Tag": TAG}, **ALL_ACTIONS), rule("date", Prefix="a", Expiration={"Date": FUTURE})]
+    kept = [
+        bare_rule("a\nb", Filter={"Tag": TAG}, **ALL_ACTIONS),
+        bare_rule("date", Prefix="a", Expiration={"Date": FUTURE}),
+    ]
     set_rules(s3, bucket, *kept, **{MINIMUM: "varies_by_storage_class"})
     for flags in ("--expire-days 1", "--expire-days 1", "--id mine --expire-days 2", "--id mine --expire-days 3"):
         own_ilm(f"rule add c/{bucket}/tmp/ {flags}")

@@ -13,35 +13,11 @@ from conftest import remove_bucket
 from harness.accounts import new_account
 from harness.errors import refused
 from harness.files import pattern
-from harness.places import CACHE
-from harness.processes import http_status, run
+from harness.mc import Mc
+from harness.processes import http_status
 from harness.raw_http import send
 from harness.signing import plain
 from harness.waiting import wait_until
-
-MC = CACHE / "mc/bin/mc"
-
-
-class Mc:
-    """Runs `mc`, with the alias `c` for a store."""
-
-    def __init__(self, store, directory, keys=None):
-        self.command = [MC, "--config-dir", directory / "mc"]
-        self("alias", "set", "--", "c", store.endpoint, (keys or store).access_key, (keys or store).secret_key)
-
-    def __call__(self, *words):
-        return run([*self.command, *words]).stdout.decode()
-
-    def refusal(self, *words):
-        done = run([*self.command, *words], check=False)
-        assert done.returncode == 1, done
-        return done.stderr.decode()
-
-    def keys(self, target):
-        return [json.loads(line)["key"] for line in self("ls", "--recursive", "--json", target).splitlines()]
-
-    def info(self):
-        return json.loads(self("admin", "info", "--json", "c"))["info"]
 
 
 @pytest.fixture

@@ -10,12 +10,12 @@ from minio.error import MinioAdminException
 
 from harness import manual
 from harness.accounts import Keys, Refused, admin_cli, new_account
+from harness.foreign_stores import MC
 from harness.identity import allow, code_of, deny, minio_admin, policy, rights_of, temporary, trusting
+from harness.mc import needs_real_mc
 from harness.processes import clean_environment, run
 from harness.regions import SmallServer
 from harness.waiting import wait_until
-from test_minio_ilm import needs_real_mc
-from test_minio_tools import MC
 
 pytestmark = pytest.mark.xdist_group("minio users")
 

@@ -1,55 +1,24 @@
 """Policies and tokens mean users, roles and managed policies, not their names. A later namesake gets nothing."""
 
 import json
-import threading
 
 import pytest
 
 from harness.accounts import Keys, admin_cli, random_name
 from harness.errors import refused
 from harness.identity import Tenant, allow, code_of, deny, policy, rights_of, temporary, trusting
-from harness.kept_data import FOLDER, restore
 from harness.regions import SmallServer, two_regions
-from harness.releases import OLD, PREVIOUS_BINARY, running
+from harness.releases import OLD
+from harness.upgrades import STARTING, PreviousServer
 from harness.waiting import wait_until
 
-FINISHED = "is finished: older releases cannot start any more"
 OF_NOBODY = "AROA00000000000000000"
-
-
-# `running` changes the environment of this whole process, and two regions start in two threads.
-STARTING = threading.Lock()
 
 
 class PresentServer(SmallServer):
     def start(self):
         with STARTING:
             return super().start()
-
-
-class PreviousServer(SmallServer):
-    """Runs the previous release until `release` changes. Without its binary, this build writes its format."""
-
-    release = OLD
-
-    def __init__(self, *arguments, **options):
-        super().__init__(*arguments, **options)
-        if not PREVIOUS_BINARY:
-            restore(self, FOLDER / "format-2")
-
-    def start(self):
-        with STARTING, running(self.release):
-            return super().start()
-
-    def upgrade(self):
-        self.stop()
-        self.release = {}
-        self.start()
-
-    def finish_upgrade(self):
-        self.extra = [*self.extra, "--finish-upgrade-after", "0s"]
-        self.upgrade()
-        wait_until(lambda: FINISHED in (self.directory / "server.log").read_text(), "the upgrade is finished")
 
 
 @pytest.fixture

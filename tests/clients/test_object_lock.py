@@ -1,45 +1,15 @@
 """Object lock: retention, legal holds and a bucket's default retention. Locked versions cannot be deleted."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import timedelta
 
 import pytest
 
+from harness import object_lock
 from harness.checksums import md5_base64
 from harness.errors import refused
+from harness.object_lock import in_days
 
-DAY = timedelta(days=1)
-
-
-def in_days(days):
-    """Returns the time `days` from now, in whole seconds. Some date formats cannot express fractions of a second."""
-    return (datetime.now(timezone.utc) + days * DAY).replace(microsecond=0)
-
-
-def delete_locked_bucket(s3, name):
-    """Deletes a bucket whose locks can all be lifted."""
-    for page in s3.get_paginator("list_object_versions").paginate(Bucket=name):
-        for entry in page.get("Versions", []):
-            version = {"Bucket": name, "Key": entry["Key"], "VersionId": entry["VersionId"]}
-            s3.put_object_legal_hold(**version, LegalHold={"Status": "OFF"})
-            s3.delete_object(**version, BypassGovernanceRetention=True)
-        for entry in page.get("DeleteMarkers", []):
-            s3.delete_object(Bucket=name, Key=entry["Key"], VersionId=entry["VersionId"])
-    s3.delete_bucket(Bucket=name)
-
-
-@pytest.fixture
-def bucket_with_lock(store, s3, bucket_names):
-    """A bucket with object lock. It is deleted after the test, unless it holds a version in compliance mode."""
-    name = bucket_names("locks")
-    s3.create_bucket(Bucket=name, ObjectLockEnabledForBucket=True)
-    yield name
-    compliance = []
-    for page in s3.get_paginator("list_object_versions").paginate(Bucket=name):
-        for entry in page.get("Versions", []):
-            head = s3.head_object(Bucket=name, Key=entry["Key"], VersionId=entry["VersionId"])
-            compliance.append(head.get("ObjectLockMode") == "COMPLIANCE")
-    if not any(compliance):
-        delete_locked_bucket(store.s3(retries=3), name)
+bucket_with_lock = object_lock.bucket_with_lock
 
 
 def put(s3, bucket, key="object", body=b"kept", **options):

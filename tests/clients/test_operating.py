@@ -2,25 +2,17 @@
 
 import os
 import re
-import urllib.request
 
 import pytest
 
 from harness.places import CHECKOUT
-from harness.waiting import DEADLINE_SECONDS, wait_until
+from harness.telemetry import metrics
+from harness.waiting import wait_until
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
 MIB = 1024 * 1024
 FULL_DISK = "disk6"  # holds only fragments: the metadata lies on the first three disks
-
-
-def metrics(deployment):
-    """Returns the metrics of the first gateway as {name with labels: value}."""
-    with urllib.request.urlopen(f"{deployment.admin.url}/metrics", timeout=DEADLINE_SECONDS) as response:
-        lines = response.read().decode().splitlines()
-    samples = (line.rpartition(" ") for line in lines if line and not line.startswith("#"))
-    return {name: float(value) for name, _, value in samples}
 
 
 def status_check(deployment):

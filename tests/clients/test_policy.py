@@ -7,7 +7,8 @@ import pytest
 from botocore import UNSIGNED
 from botocore.config import Config
 
-from harness.accounts import random_name, new_account
+from harness.accounts import new_account, random_name
+from harness.bucket_policies import aws, set_policy, statement
 from harness.checksums import checksum
 from harness.errors import refused
 from harness.raw_http import connect, read_response, send
@@ -29,22 +30,6 @@ def anonymous(store):
 def unsigned(store, endpoint):
     config = Config(signature_version=UNSIGNED, s3={"addressing_style": "path"}, retries={"total_max_attempts": 1})
     return boto3.session.Session(region_name=store.region).client("s3", endpoint_url=endpoint, config=config)
-
-
-def statement(bucket, effect, principal, action, path="/*", **more):
-    """Returns a policy statement about all objects of the bucket. With `path=""`, it is about the bucket itself."""
-    named = {} if principal is None else {"Principal": principal}
-    return {"Effect": effect, **named, "Action": action, "Resource": f"arn:aws:s3:::{bucket}{path}", **more}
-
-
-def set_policy(s3, bucket, *statements, **more):
-    document = {"Version": "2012-10-17", "Statement": list(statements)}
-    return s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps(document), **more)
-
-
-def aws(account):
-    """Returns an account or a user as the principal of a statement."""
-    return {"AWS": account.arn}
 
 
 def put(s3, bucket, key="object", **more):

@@ -8,7 +8,8 @@ from urllib.parse import urlsplit
 import pytest
 import urllib3
 
-from conftest import new_bucket_name, remove_bucket
+from conftest import remove_bucket
+from harness.accounts import new_bucket_name
 from harness.checksums import checksum, header
 from harness.files import pattern
 from harness.fingerprint import bucket_fingerprint

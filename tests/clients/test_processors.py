@@ -4,11 +4,11 @@ import shutil
 
 import pytest
 
+from harness.disks import wait_for_active_disks
 from harness.images import ARCHITECTURE
 from harness.processes import cairn_binary
 from harness.releases import running
 from harness.waiting import wait_until
-from test_faults import wait_for_active_disks
 
 pytestmark = pytest.mark.skipif(ARCHITECTURE != "amd64", reason="needs a binary for amd64")
 

@@ -13,8 +13,8 @@ import pytest
 
 from harness.processes import cairn_binary, free_port, run
 from harness.regions import admin_environment, administer, versions_of
+from harness.tls import ELLIPTIC, issue, new_certificate
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_https import ELLIPTIC, issue, new_certificate
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs servers of its own")
 

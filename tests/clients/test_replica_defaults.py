@@ -7,26 +7,18 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from conftest import new_bucket_name
 from harness import releases
-from harness.accounts import AdminCli, admin_cli, new_account
+from harness.accounts import AdminCli, admin_cli, new_account, new_bucket_name
+from harness.encryption import encrypt
 from harness.errors import refused
 from harness.files import read_live_files
 from harness.regions import Regions, SmallServer, administer, versions_of, wait_for_object
+from harness.replication import create_versioned, rule, set_rules, wait_for_failures
 from harness.waiting import wait_until
-from test_replication_admission import wait_for_failures
-from test_replication_rules import create_versioned, rule, set_rules
 
 MIB = 1 << 20
 MARK = b"a text that no disk of the destination may hold"
 PHOTOS = {"Bucket": "photos"}
-
-
-def encrypt(s3, bucket, key=None):
-    """Sets the default encryption: SSE-KMS with `key`, or else SSE-S3."""
-    default = {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": key} if key else {"SSEAlgorithm": "AES256"}
-    rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": default}]}
-    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=rules)
 
 
 def retain(s3, bucket, mode="COMPLIANCE"):

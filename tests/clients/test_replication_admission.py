@@ -7,51 +7,11 @@ import secrets
 import pytest
 from botocore.exceptions import ClientError
 
-from conftest import new_bucket_name
-from harness.accounts import AdminCli, admin_cli, new_account
+from harness.accounts import AdminCli, admin_cli, new_account, new_bucket_name
 from harness.errors import refused
 from harness.regions import administer, versions_of, wait_for_object
+from harness.replication import KMS_OBJECTS, ON, Pair, create_versioned, rule, set_rules, wait_for_failures
 from harness.waiting import wait_until
-from test_replication_rules import ON, create_versioned, rule, set_rules
-
-KMS_OBJECTS = {"SourceSelectionCriteria": {"SseKmsEncryptedObjects": ON}}
-
-
-class Pair:
-    """A source bucket and a destination bucket of two new accounts in one store."""
-
-    def __init__(self, store):
-        self.store, self.sender, self.receiver = store, new_account(store), new_account(store)
-        self.source_s3, self.destination_s3 = self.sender.client(store), self.receiver.client(store)
-        self.source = create_versioned(self.source_s3, new_bucket_name())
-        self.destination = create_versioned(self.destination_s3, new_bucket_name())
-
-    def allow(self, *actions, prefix=""):
-        statement = {
-            "Effect": "Allow",
-            "Principal": {"AWS": f"arn:aws:iam::{self.sender.account_id}:root"},
-            "Action": list(actions),
-            "Resource": f"arn:aws:s3:::{self.destination}/{prefix}*",
-        }
-        self.destination_s3.put_bucket_policy(Bucket=self.destination, Policy=json.dumps({"Statement": [statement]}))
-
-    def replicate(self, **elements):
-        set_rules(self.source_s3, self.source, rule(self.destination, **elements))
-
-    def put(self, key, **options):
-        self.source_s3.put_object(Bucket=self.source, Key=key, Body=key.encode(), **options)
-
-    def wait_for_replica(self, key):
-        def keys():
-            return [version["Key"] for version in self.replicas().get("Versions", [])]
-
-        wait_until(lambda: key in keys(), f"{key} arrives")
-
-    def replicas(self):
-        return self.destination_s3.list_object_versions(Bucket=self.destination)
-
-    def owner_of(self, key):
-        return next(version["Owner"]["ID"] for version in self.replicas()["Versions"] if version["Key"] == key)
 
 
 @pytest.fixture
@@ -59,16 +19,6 @@ def pair(store):
     made = Pair(store)
     yield made
     made.source_s3.delete_bucket_replication(Bucket=made.source)
-
-
-def wait_for_failures(store, bucket, **expected):
-    """Waits until `replication failures` lists exactly the object keys in `expected`, each with the given reason."""
-
-    def reasons():
-        failures = administer(store, "replication", "failures", bucket)["failures"]
-        return {failure["key"]: failure["reason"] for failure in failures}
-
-    wait_until(lambda: reasons() == expected, f"the failures are {expected}")
 
 
 def new_kms_key(store):

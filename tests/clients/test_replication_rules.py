@@ -7,20 +7,12 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from conftest import new_bucket_name, remove_bucket
-from harness.accounts import new_account
+from conftest import remove_bucket
+from harness.accounts import new_account, new_bucket_name
 from harness.errors import refused
 from harness.regions import versions_of, wait_for_object
+from harness.replication import ON, ROLE, create_versioned, rule, set_rules
 from harness.waiting import DEADLINE_SECONDS, wait_until
-
-ROLE = "arn:aws:iam::123456789012:role/replication"
-ON, OFF = {"Status": "Enabled"}, {"Status": "Disabled"}
-
-
-def create_versioned(s3, name):
-    s3.create_bucket(Bucket=name)
-    s3.put_bucket_versioning(Bucket=name, VersioningConfiguration=ON)
-    return name
 
 
 @pytest.fixture
@@ -37,23 +29,6 @@ def versioned(store, s3):
         s3.delete_bucket_replication(Bucket=name)
     for name in names:
         remove_bucket(store.s3(retries=3), name)
-
-
-def rule(destination, priority=1, region="", to=None, **elements):
-    """Returns a rule in S3's newer schema, which has `Filter` and `Priority`. `to` adds elements to `Destination`."""
-    return {
-        "ID": f"rule {priority}",
-        "Priority": priority,
-        "Status": "Enabled",
-        "Filter": {},
-        "DeleteMarkerReplication": OFF,
-        "Destination": {"Bucket": f"arn:aws:s3:{region}::{destination}", **(to or {})},
-        **elements,
-    }
-
-
-def set_rules(s3, bucket, *rules):
-    s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": ROLE, "Rules": list(rules)})
 
 
 def rules_of(s3, bucket):

@@ -14,11 +14,11 @@ from botocore.exceptions import EventStreamError
 
 from harness import manual
 from harness.accounts import new_account
+from harness.encryption import CUSTOMER, OTHER_CUSTOMER, WRITE, read_options
 from harness.errors import refused
 from harness.queries import ALL, CSV, events, records, select
+from harness.telemetry import metric_sum, usage_counts
 from harness.waiting import wait_until
-from test_encryption import CUSTOMER, OTHER_CUSTOMER, WRITE, read_options
-from test_usage import counts, metric
 
 ROWS = "".join(f"{number},{'é' * 300}\n" for number in range(3000))
 TABLE = f"n,text\n{ROWS}".encode()
@@ -120,13 +120,13 @@ def test_queries_share_the_memory_and_end_when_their_clients_leave(own_server):
         select(other, f"SELECT 1{'+1' * 30_000} FROM S3Object", **others)
     assert "select-memory" in str(caught.value)
 
-    assert metric(server, 'cairn_limit_used{limit="select_queries"') == 4
+    assert metric_sum(server, 'cairn_limit_used{limit="select_queries"') == 4
     for stream in (computing, *stalled):
         stream.close()
-    wait_until(lambda: metric(server, 'cairn_limit_used{limit="select_bytes"') == 0, "the queries have ended")
+    wait_until(lambda: metric_sum(server, 'cairn_limit_used{limit="select_bytes"') == 0, "the queries have ended")
     assert select(s3, "SELECT n FROM S3Object LIMIT 1", **at) == "0\n"
     server.stop()
-    usage = counts(server.start(), "team", "other")
+    usage = usage_counts(server.start(), "team", "other")
     assert usage["reads"] == 2 and 0 < usage["sent_bytes"] < 2000
 
 

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
+from harness.devices import MIB, RESERVE_BYTES, leave_free
 from harness.load import body_of
 from harness.waiting import wait_until
 
@@ -14,16 +15,7 @@ pytestmark = [
     pytest.mark.timeout(400),
 ]
 
-MIB = 1024 * 1024
 BUCKET = "photos"
-RESERVE_BYTES = (2 * 64 + 256) * MIB  # the space that Cairn keeps free on a disk: two segment files and the index
-
-
-def leave_free(device, free_bytes):
-    """Fills a device as another program would, until only `free_bytes` are free."""
-    space = os.statvfs(device)
-    with (device / "filler").open("wb") as file:
-        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - free_bytes)
 
 
 def full_disks(server):

@@ -8,18 +8,17 @@ from types import SimpleNamespace
 
 import pytest
 
-import test_tiers
-from harness import releases
+from harness import releases, tier_site
 from harness.accounts import new_account
+from harness.bucket_policies import set_policy, statement
 from harness.errors import refused
+from harness.tier_site import BODY, Site, at
 from harness.tiers import counter, fill_bucket, tier_cli, tier_info
 from harness.waiting import wait_until
-from test_policy import set_policy, statement
-from test_tiers import BODY, Site, at
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs servers of its own")
 
-remote, site = test_tiers.remote, test_tiers.site
+remote, site = tier_site.remote, tier_site.site
 
 
 def stored(site):

@@ -1,6 +1,5 @@
 """Tiers and RestoreObject, with a second `cairn server` as the tier. chaos/test_tier_faults.py has the crashes."""
 
-import json
 import os
 import re
 import time
@@ -12,14 +11,16 @@ import pytest
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError
 
-from harness import manual
+from harness import manual, tier_site
 from harness.accounts import admin_cli, new_account
+from harness.bucket_policies import set_policy, statement
 from harness.errors import refused
 from harness.kept_data import CUSTOMER, ENCRYPTIONS, begin_upload, complete_upload, pick
 from harness.load import body_of
 from harness.processes import root_environment
 from harness.queries import select
 from harness.sessions import new_client
+from harness.tier_site import BODY, COLD, Site, at
 from harness.tiers import (
     TIER_KEY,
     add_tier,
@@ -28,86 +29,22 @@ from harness.tiers import (
     names_in,
     names_on_tier,
     objects_in,
-    objects_on_tier,
     small_server,
     tier_cli,
     tier_info,
     wait_for_counts,
     wait_until_disks_are_empty,
 )
+from harness.tls import ELLIPTIC, issue, new_certificate
 from harness.waiting import wait_until
 from harness.wire import Wire
-from test_https import ELLIPTIC, issue, new_certificate
-from test_policy import set_policy, statement
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs servers of its own")
 
+remote, site = tier_site.remote, tier_site.site
+
 MIB = 1 << 20
-BODY = body_of("cold", 200_000)
-COLD = "GLACIER_IR"
 VERSIONED = {"VersioningConfiguration": {"Status": "Enabled"}}
-
-
-def at(key):
-    return {"Bucket": "photos", "Key": key}
-
-
-class Site:
-    """A server with the bucket `photos`, and an empty bucket on another server, which it reaches over `wire`."""
-
-    def __init__(self, server, remote, wire, bucket):
-        self.server, self.s3, self.cli = server, server.s3(), tier_cli(server)
-        self.remote, self.wire, self.bucket = remote.s3(), wire, bucket
-        self.url = wire.url.replace("https", "http")
-        self.s3.create_bucket(Bucket="photos")
-        self.remote.create_bucket(Bucket=bucket)
-
-    def add(self, *flags):
-        add_tier(self.server, "cold", self.url, self.bucket, *flags)
-        self.cli.text("class", "set", COLD, "--tier", "cold")
-
-    def move(self, *keys):
-        """Stores objects, and waits until they are on the tier."""
-        before = tier_info(self.server, "cold")["versions"]
-        for key in keys:
-            self.s3.put_object(**at(key), Body=BODY, StorageClass=COLD)
-        self.wait(versions=before + len(keys))
-
-    def wait(self, **counts):
-        wait_for_counts(self.server, "cold", **counts)
-
-    def read(self, key, **options):
-        return self.s3.get_object(**at(key), **options)["Body"].read()
-
-    def objects(self):
-        return objects_on_tier(self.remote, self.bucket)
-
-    def refusal(self, *words, **variables):
-        done = tier_cli(self.server, **variables).run("tier", *words)
-        assert done.returncode == 1, done
-        return done.stderr.decode()
-
-    def losses(self, *flags):
-        done = self.cli.run("tier", "check", "cold", "--json", *flags)
-        lost = {entry["key"]: entry["problem"] for entry in json.loads(done.stdout)["lost"]}
-        assert done.returncode == bool(lost)
-        return lost
-
-    def wait_for_copy(self, key):
-        wait_until(lambda: '"false"' in self.s3.head_object(**at(key))["Restore"], "the copy is ready")
-
-
-@pytest.fixture(scope="module")
-def remote(tmp_path_factory):
-    with small_server(tmp_path_factory.mktemp("tier")) as server:
-        yield server
-
-
-@pytest.fixture
-def site(own_server, remote, bucket_names):
-    own_server.disk_count, own_server.extra = 1, ["--lifecycle-day", "1s"]
-    with closing(Wire([remote.address])) as wire:
-        yield Site(own_server.start(), remote, wire, bucket_names())
 
 
 def test_moved_objects_read_as_before_and_the_tier_sees_neither_keys_nor_bytes(site):
@@ -281,13 +218,14 @@ def test_a_wrong_tier_is_refused_with_the_reason_and_leaves_nothing(site):
 
 
 @pytest.mark.faults
-def test_the_commands_of_the_manual_add_use_change_and_remove_a_tier(site, remote, bucket_names):
+def test_the_commands_of_the_manual_add_use_change_and_remove_a_tier(site, remote, bucket_names, tmp_path):
     server, second = site.server, bucket_names()
     endpoints = {"CAIRN_ADMIN_ENDPOINT": server.admin.url, "AWS_ENDPOINT_URL": server.endpoint}
-    environment = root_environment() | server.environment(**TIER_KEY, **endpoints)
+    environment = root_environment() | server.environment(**endpoints)
+    (key_file := tmp_path / "key").write_text("\n".join(TIER_KEY.values()))
     replace = {"https://s3.example.com": site.url, "https://s3.example.net": remote.endpoint}
     replace |= {"cairn-colder": second, "cairn-cold": site.bucket, '"Days": 30': '"Days": 1', "Days=30": "Days=900"}
-    replace = {"http://127.0.0.1:9000": server.endpoint} | replace
+    replace = {"http://127.0.0.1:9000": server.endpoint} | replace | {"tier.key": key_file}
 
     def follow(heading, words=""):
         return manual.run(heading, words, replace, environment)
@@ -305,7 +243,7 @@ def test_the_commands_of_the_manual_add_use_change_and_remove_a_tier(site, remot
     assert "ongoing-request" in follow("Restore an archived object", "restore-object")
     site.wait_for_copy("cat.jpg")
 
-    follow("Change a tier", "cold --new-key")
+    follow("Change a tier", "cold --key-file")
     site.remote.create_bucket(Bucket=second)
     fill_bucket(site.remote, second, site.objects())
     follow("Change a tier", "--url")

@@ -4,58 +4,24 @@ import os
 import secrets
 import socket
 import ssl
-import threading
 import time
 from collections import Counter
-from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
-from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.trace.v1.trace_pb2 import Span, Status
 
 from harness import manual
 from harness.raw_http import send
 from harness.signing import UNSIGNED, plain
+from harness.telemetry import metrics
+from harness.tls import ELLIPTIC, issue, new_certificate
+from harness.traces import attributes, receiving
 from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_https import ELLIPTIC, issue, new_certificate
-from test_operating import metrics
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
 CLIENT_SPAN = bytes.fromhex("00f067aa0ba902b7")
 BODY = bytes(3 * 1024 * 1024)
-
-
-class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):
-        assert (self.path, self.headers["content-type"]) == ("/v1/traces", "application/x-protobuf")
-        body = self.rfile.read(int(self.headers["content-length"]))
-        request = ExportTraceServiceRequest.FromString(body)
-        request.DiscardUnknownFields()
-        assert request.ByteSize() == len(body), "a field has a wrong number or type"
-        for process in request.resource_spans:
-            service = attributes(process.resource)["service.name"]
-            self.server.spans += [(service, span) for scope in process.scope_spans for span in scope.spans]
-        self.send_response(200)
-        self.end_headers()
-
-
-@contextmanager
-def receiving(tls=None):
-    """Runs an HTTP server that receives traces. Its list `spans` collects (service name, span) pairs."""
-    with HTTPServer(("127.0.0.1", 0), Handler) as receiver:
-        receiver.socket = tls.wrap_socket(receiver.socket, server_side=True) if tls else receiver.socket
-        receiver.spans, receiver.address = [], f"127.0.0.1:{receiver.server_port}"
-        threading.Thread(target=receiver.serve_forever, args=[0.05], daemon=True).start()
-        try:
-            yield receiver
-        finally:
-            receiver.shutdown()
-
-
-def attributes(holder):
-    return {pair.key: getattr(pair.value, pair.value.WhichOneof("value")) for pair in holder.attributes}
 
 
 def traced(store, method, path, body=b"", flags="01", status=200):

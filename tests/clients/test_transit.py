@@ -13,6 +13,7 @@ from botocore.exceptions import ClientError
 
 from harness import manual
 from harness.accounts import AdminCli, Refused, random_name
+from harness.encryption import encrypt
 from harness.errors import refused
 from harness.kept_data import FOLDER, restore
 from harness.processes import http_answer
@@ -20,7 +21,6 @@ from harness.regions import admin_environment, administer, wait_for_object
 from harness.tiers import small_server
 from harness.vault import running_vault
 from harness.waiting import wait_until
-from test_replica_defaults import encrypt
 
 pytestmark = pytest.mark.xdist_group("vault")
 

@@ -7,7 +7,7 @@ import pytest
 from harness.checksums import checksum, header
 from harness.raw_http import send
 from harness.signing import plain
-from test_operating import metrics
+from harness.telemetry import metrics
 
 
 def ask(store, method, path, query=(), headers=(), body=b""):

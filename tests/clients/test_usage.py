@@ -3,10 +3,8 @@
 import csv
 import json
 import os
-import re
 import subprocess
 import time
-from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -16,34 +14,16 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 from harness import manual
-from harness.accounts import Keys, admin_cli, new_account
+from harness.accounts import Keys, admin_cli, admin_key_environment, new_account
 from harness.errors import refused
 from harness.identity import Tenant, allow, code_of, trusting
-from harness.processes import cairn_binary, clean_environment
+from harness.processes import cairn_binary
+from harness.telemetry import metric_sum, usage_counts
 from harness.waiting import wait_until
-
-COUNTS = ["reads", "writes", "lists", "deletes", "others", "throttled", "received_bytes", "sent_bytes"]
-
-
-def environment_of(store):
-    keys = {"CAIRN_ADMIN_ACCESS_KEY": store.access_key, "CAIRN_ADMIN_SECRET_KEY": store.secret_key}
-    return clean_environment(**keys, CAIRN_ADMIN_ENDPOINT=store.admin.url)
 
 
 def follow(store, heading):
-    return manual.run(heading, environment=environment_of(store))
-
-
-def counts(store, account, bucket):
-    """Adds up the hours, because a test can run across the end of one."""
-    lines = [line for line in admin_cli(store).call("usage", "--account", account)["usage"] if line["bucket"] == bucket]
-    return sum((Counter({name: line[name] for name in COUNTS}) for line in lines), Counter())
-
-
-def metric(store, pattern):
-    """Adds up the series whose name and labels begin with `pattern`."""
-    page = urllib3.request("GET", f"{store.admin.url}/metrics").data.decode()
-    return sum(map(float, re.findall(rf"^{pattern}.* (\S+)$", page, re.M)))
+    return manual.run(heading, environment=admin_key_environment(store))
 
 
 @pytest.fixture
@@ -73,7 +53,7 @@ def test_a_limit_refuses_requests_and_slows_bodies_of_its_account_alone(own_serv
     outcomes = [outcome(s3) for _ in range(10)]
     assert (outcomes[0], set(outcomes)) == ("served", {"served", (503, "SlowDown")})
     assert {outcome(neighbour) for _ in range(5)} == {"served"}
-    counted = counts(store, "team", "")
+    counted = usage_counts(store, "team", "")
     assert (counted["lists"], counted["throttled"]) == (outcomes.count("served"), 10 - outcomes.count("served"))
 
     admin.call("limit", "unset", "--account", "team", "--requests")
@@ -88,10 +68,10 @@ def test_a_limit_refuses_requests_and_slows_bodies_of_its_account_alone(own_serv
     assert time.monotonic() - began > 1.9, "three seconds of bytes, of which one was saved up"
 
     # This upload would take two minutes. It is counted while it runs, and speeds up when the limit goes.
-    before = counts(store, "team", "photos")["received_bytes"]
+    before = usage_counts(store, "team", "photos")["received_bytes"]
     with ThreadPoolExecutor() as pool:
         upload = pool.submit(s3.put_object, Bucket="photos", Key="long", Body=body * 128)
-        wait_until(lambda: counts(store, "team", "photos")["received_bytes"] > before, "the upload is counted")
+        wait_until(lambda: usage_counts(store, "team", "photos")["received_bytes"] > before, "the upload is counted")
         assert not upload.done()
         follow(store, "Remove a rate limit")
         upload.result(60)
@@ -133,9 +113,9 @@ def test_usage_is_exact_by_account_and_bucket_across_a_restart(own_server):
     store.start()
 
     traffic = {"received_bytes": 100_070 + len(policy), "sent_bytes": 200_000 + listed}
-    assert counts(store, "team", "photos") == {"reads": 2, "writes": 4, "lists": 1, "deletes": 1, **traffic}
-    assert counts(store, "root", "photos") == {"reads": 1, "sent_bytes": 100_000}
-    assert counts(store, "team", "") == {"reads": 1}
+    assert usage_counts(store, "team", "photos") == {"reads": 2, "writes": 4, "lists": 1, "deletes": 1, **traffic}
+    assert usage_counts(store, "root", "photos") == {"reads": 1, "sent_bytes": 100_000}
+    assert usage_counts(store, "team", "") == {"reads": 1}
     rows = csv.DictReader(admin_cli(store).text("usage", "--csv").splitlines())
     row = [row for row in rows if row["objects"]][-1]
     names = ["account_id", "objects", "standard_bytes", "standard_ia_bytes"]
@@ -165,7 +145,7 @@ def test_parallel_uploads_that_outlast_the_timeout_of_boto3_succeed(slowed):
     s3.create_bucket(Bucket="photos")
     with ThreadPoolExecutor(10) as pool:
         list(pool.map(lambda key: s3.put_object(Bucket="photos", Key=key, Body=bytes(2 << 20)), "0123456789"))
-    assert counts(slowed.store, "root", "photos")["received_bytes"] == 20 << 20
+    assert usage_counts(slowed.store, "root", "photos")["received_bytes"] == 20 << 20
 
 
 def test_documents_are_never_slowed(slowed):
@@ -174,7 +154,7 @@ def test_documents_are_never_slowed(slowed):
         slowed.s3.put_object(Bucket=slowed.bucket, Key=key)
     assert slowed.s3.list_objects_v2(Bucket=slowed.bucket)["KeyCount"] == 131
     slowed.s3.delete_objects(Bucket=slowed.bucket, Delete={"Objects": [{"Key": key} for key in keys]})
-    assert metric(slowed.store, "cairn_s3_slowed_bytes_total") == 0
+    assert metric_sum(slowed.store, "cairn_s3_slowed_bytes_total") == 0
 
 
 def test_a_file_that_arrives_with_the_fields_of_its_form_is_slowed(slowed):
@@ -190,7 +170,7 @@ def test_a_slowed_upload_whose_client_has_left_does_not_replace_a_newer_object(s
     with pytest.raises(urllib3.exceptions.HTTPError):
         urllib3.request("PUT", url, body=bytes(1 << 20), timeout=0.5, retries=False)
     slowed.s3.put_object(**at, Body=b"new")
-    wait_until(lambda: metric(slowed.store, 'cairn_s3_requests_in_flight.*"PutObject"') == 0, "both uploads end")
+    wait_until(lambda: metric_sum(slowed.store, 'cairn_s3_requests_in_flight.*"PutObject"') == 0, "both uploads end")
     assert slowed.s3.head_object(**at)["ContentLength"] == 3
 
 
@@ -204,7 +184,7 @@ def test_the_first_download_after_a_restart_is_slowed(slowed):
         download = pool.submit(urllib3.request, "GET", url, retries=eager, timeout=60)
         slowed.store.start()
         assert download.result().status == 200
-    assert metric(slowed.store, "cairn_s3_slowed_bytes_total") > 0
+    assert metric_sum(slowed.store, "cairn_s3_slowed_bytes_total") > 0
 
 
 def test_an_anonymous_request_counts_if_access_is_granted(own_server):
@@ -216,16 +196,16 @@ def test_an_anonymous_request_counts_if_access_is_granted(own_server):
         allow("s3:DeleteObject", f"arn:aws:s3:::{bucket}/open", Principal="*"),
     )
     etag = team.s3.head_object(Bucket=bucket, Key="file")["ETag"]
-    before = counts(team.store, team.account.account_id, bucket)
+    before = usage_counts(team.store, team.account.account_id, bucket)
     assert anonymous.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "file"}]})["Errors"]
-    assert counts(team.store, team.account.account_id, bucket) == before
+    assert usage_counts(team.store, team.account.account_id, bucket) == before
 
     anonymous.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "file"}, {"Key": "open"}]})
     with refused(304):
         anonymous.get_object(Bucket=bucket, Key="file", IfNoneMatch=etag)
     with refused(404, "NoSuchKey"):
         anonymous.get_object(Bucket=bucket, Key="missing")
-    added = counts(team.store, team.account.account_id, bucket) - before
+    added = usage_counts(team.store, team.account.account_id, bucket) - before
     assert (added["deletes"], added["reads"]) == (1, 2)
 
 
@@ -257,8 +237,8 @@ def test_iam_and_sts_count_for_the_signer_and_a_session_for_the_account_of_its_r
     sts.get_caller_identity()
     s3.head_object(Bucket=host.bucket, Key="file")
     accounts = [host.account.account_id, guest.account.account_id]
-    assert [counts(store, account, "")["others"] for account in accounts] == [3, 4]
-    assert [counts(store, account, host.bucket)["reads"] for account in accounts] == [1, 0]
+    assert [usage_counts(store, account, "")["others"] for account in accounts] == [3, 4]
+    assert [usage_counts(store, account, host.bucket)["reads"] for account in accounts] == [1, 0]
 
     calls = {
         host: [host.iam.list_users, sts.get_caller_identity, s3.list_buckets],
@@ -273,7 +253,7 @@ def test_iam_and_sts_count_for_the_signer_and_a_session_for_the_account_of_its_r
 
 
 def test_a_report_ends_quietly_when_its_reader_has_left(own_server):
-    environment = environment_of(own_server.start())
+    environment = admin_key_environment(own_server.start())
     reader, writer = os.pipe()
     os.close(reader)
     with os.fdopen(writer, "wb") as pipe:

@@ -1,37 +1,18 @@
 """Clients that watch a bucket: MinIO's `mc`, minio-py, and plain HTTP."""
 
 import http.client
-import json
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from botocore.auth import S3SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 from minio import Minio
 
 from harness.identity import allow
 from harness.lifecycle import keys_of
+from harness.mc import Mc, needs_real_mc
 from harness.processes import Daemon
-from harness.waiting import DEADLINE_SECONDS, wait_until
-from test_minio_ilm import needs_real_mc
-from test_minio_tools import Mc
-
-
-def watch(store, bucket, keys=None, query=""):
-    """Returns the open answer of the first gateway."""
-    path, keys = f"/{bucket}?events=s3%3AObjectCreated%3A%2A{query}", keys or store
-    request = AWSRequest("GET", store.endpoint + path)
-    S3SigV4Auth(Credentials(keys.access_key, keys.secret_key), "s3", "us-east-1").add_auth(request)
-    connection = http.client.HTTPConnection(store.host, timeout=DEADLINE_SECONDS)
-    connection.request("GET", path, headers={**request.headers, "Connection": "close"})
-    return connection.getresponse()
-
-
-def next_event(answer):
-    [record] = json.loads(next(line for line in answer if line.strip()))["Records"]
-    return record["eventName"], record["s3"]["object"]["key"]
+from harness.waiting import wait_until
+from harness.watches import next_event, watch
 
 
 @contextmanager

@@ -11,9 +11,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from conftest import new_bucket_name
 from harness import manual
-from harness.accounts import Refused, admin_cli, new_account
+from harness.accounts import Refused, admin_cli, admin_key_environment, new_account, new_bucket_name
 from harness.browser import open_page
 from harness.deployment import DOMAIN, Server, configure
 from harness.errors import refused
@@ -21,14 +20,14 @@ from harness.kept_data import FOLDER, restore
 from harness.processes import free_port
 from harness.raw_http import connect, read_response, send
 from harness.signing import plain
+from harness.telemetry import usage_counts
+from harness.tls import ELLIPTIC, issue, new_certificate
+from harness.upgrades import finish_upgrade
 from harness.waiting import wait_until
-from test_https import ELLIPTIC, issue, new_certificate
-from test_identity_regions import finish_upgrade
-from test_usage import counts, environment_of
+from harness.websites import INDEX, Site, with_website_port
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 
-INDEX = {"IndexDocument": {"Suffix": "index.html"}}
 ERROR = {"ErrorDocument": {"Key": "error.html"}}
 RULES = [
     {"Condition": {"KeyPrefixEquals": "old/"}, "Redirect": {"ReplaceKeyPrefixWith": ""}},
@@ -43,15 +42,6 @@ RULES = [
 ]
 
 
-def with_website_port(server, *flags):
-    """Starts a server with the settings of the manual."""
-    server.website, file = ("127.0.0.1", free_port()), server.directory / "cairn.toml"
-    names = {"9003": server.website[1], "example.org": "test"}
-    file.write_text(manual.block("Open the website port", language="toml", replace=names))
-    server.extra += ["--config", file, *flags]
-    return server.start()
-
-
 @pytest.fixture(scope="module")
 def server(work_directory):
     own = Server(work_directory / new_bucket_name("websites"))
@@ -60,33 +50,6 @@ def server(work_directory):
         yield with_website_port(own, "--access-log", own.directory / "access")
     finally:
         own.close()
-
-
-class Site:
-    """A new bucket with a website configuration."""
-
-    def __init__(self, store, s3=None, name=None):
-        self.address, self.s3, self.name = store.website, s3 or store.s3(), name or new_bucket_name()
-        self.host, self.at = f"{self.name}.web.test", {"Bucket": self.name}
-        self.s3.create_bucket(**self.at)
-        self.configure(**INDEX)
-
-    def configure(self, **elements):
-        self.s3.put_bucket_website(**self.at, WebsiteConfiguration=elements)
-
-    def put(self, key, body=None, **options):
-        """Stores a public page. By default its text is its key."""
-        options = {"ACL": "public-read", "ContentType": "text/html", **options}
-        return self.s3.put_object(**self.at, Key=key, Body=body or key, **options)
-
-    def ask(self, path, *headers, method="GET", host=None):
-        return send(self.address, plain(method, path, host or self.host, headers=headers))
-
-    def sees(self, path, *headers, **options):
-        """Returns the status with the location of a redirect, the code on Cairn's error page, or else the body."""
-        answer = self.ask(path, *headers, **options)
-        code = b"<li>Code: " in answer.body and answer.header("x-amz-error-code")
-        return answer.status, answer.header("location") or code or answer.body.decode()
 
 
 @pytest.fixture
@@ -200,14 +163,16 @@ def test_visits_are_logged_and_count_as_usage_of_the_owner(server):
         own = [line for line in lines if line["bucket"] == site.name and "Bucket" not in line["operation"]]
         return {(line["operation"], line["key"], line["error_code"]) for line in own}
 
-    wait_until(lambda: len(visits()) >= 4 and counts(server, owner.account_id, site.name)["reads"] >= 2, "all is noted")
+    wait_until(
+        lambda: len(visits()) >= 4 and usage_counts(server, owner.account_id, site.name)["reads"] >= 2, "all is noted"
+    )
     assert visits() == {
         ("WebsiteGetObject", "refused", "AccessDenied"),
         ("PutObject", "error.html", None),
         ("WebsiteGetObject", "missing", "AccessDenied"),
         ("WebsiteHeadObject", "error.html", None),
     }
-    used = counts(server, owner.account_id, site.name)
+    used = usage_counts(server, owner.account_id, site.name)
     assert (used["reads"], used["sent_bytes"]) == (2, len("error.html"))
 
 
@@ -282,7 +247,7 @@ def test_the_manual_makes_a_site_with_its_own_domain_which_survives_a_restart_wi
     (tmp_path / "public").mkdir()
     for name in ("index", "404"):
         (tmp_path / "public" / f"{name}.html").write_text(f"the {name} page")
-    environment = environment_of(server) | server.environment(AWS_ENDPOINT_URL=server.endpoint)
+    environment = admin_key_environment(server) | server.environment(AWS_ENDPOINT_URL=server.endpoint)
     environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
     heading, names = "A site with its own domain", {"9003": server.website[1], "example.org": "test"}
     manual.run(heading, "aws s3", names, environment, cwd=tmp_path)

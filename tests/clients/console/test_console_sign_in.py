@@ -7,16 +7,14 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 from playwright.sync_api import expect
 
-import test_keycloak
-import test_ldap
-from harness import manual
+from harness import keycloak_server, manual, sign_on
 from harness.accounts import Keys, admin_cli, random_name
 from harness.console_http import Visitor
 from harness.identity import allow, minio_admin, trusting
 from harness.regions import admin_environment
-from harness.sign_on import USER_PASSWORD, Provider, SigningKey
+from harness.sign_on import PEOPLE, READER, USER_PASSWORD, Provider, SigningKey
 
-keycloak, slapd, authority = test_keycloak.keycloak, test_ldap.slapd, test_ldap.authority
+keycloak, slapd, authority = keycloak_server.keycloak, sign_on.slapd, sign_on.authority
 END_OF_SIGN_IN = "import('./web/api/session.js').then(({session}) => session().expires)"
 
 
@@ -103,8 +101,8 @@ def test_a_page_on_the_s3_port_cannot_use_the_sign_in(visit, store, s3, bucket):
 
 def test_a_user_of_the_directory_signs_in_and_can_assume_a_marked_role(visit, own_server, slapd):
     admin, s3 = admin_cli(own_server.start()), own_server.s3()
-    bind = ["--bind-dn", test_ldap.READER, "--bind-password-file", slapd.password_file]
-    admin.call("ldap", "set", slapd.url, "--plain", *bind, "--user-base", test_ldap.PEOPLE)
+    bind = ["--bind-dn", READER, "--bind-password-file", slapd.password_file]
+    admin.call("ldap", "set", slapd.url, "--plain", *bind, "--user-base", PEOPLE)
     admin.call("ldap", "attach", "readwrite", "--dn", slapd.alice)
     s3.create_bucket(Bucket="photos")
     alice = f"arn:aws:sts::{admin.call('account', 'show', 'root')['account_id']}:ldap-user/alice"
@@ -126,7 +124,7 @@ def test_a_user_of_the_directory_signs_in_and_can_assume_a_marked_role(visit, ow
 
 def test_a_user_of_keycloak_signs_in_as_the_manual_says_and_shares_for_a_week(visit, own_server, keycloak, tmp_path):
     person = {"firstName": "A", "lastName": "N", "enabled": True}
-    person["credentials"] = [{"type": "password", "value": test_keycloak.PASSWORD}]
+    person["credentials"] = [{"type": "password", "value": keycloak_server.PASSWORD}]
     users = [
         person | {"id": f"id-of-{name}", "username": name, "email": f"{name}@example.org"} for name in ("ann", "joe")
     ]
@@ -152,7 +150,7 @@ def test_a_user_of_keycloak_signs_in_as_the_manual_says_and_shares_for_a_week(vi
         with console.context.expect_page() as opened:
             console.click("Sign in with Keycloak")
         opened.value.locator("#username").fill(name, timeout=60_000)
-        opened.value.locator("#password").fill(test_keycloak.PASSWORD)
+        opened.value.locator("#password").fill(keycloak_server.PASSWORD)
         with opened.value.expect_event("close", timeout=60_000):
             opened.value.evaluate("document.forms[0].submit()")
         console.sees(seen)

@@ -156,3 +156,13 @@ def new_account(store, name=None):
 def random_name(prefix):
     """Returns a new random name."""
     return f"{prefix}-{random.SystemRandom().randrange(16**10):010x}"
+
+
+def new_bucket_name(prefix="suite"):
+    """Returns a bucket name that no other test uses."""
+    return f"{prefix}-{random.SystemRandom().randrange(16**12):012x}"
+
+
+def admin_key_environment(store):
+    keys = {"CAIRN_ADMIN_ACCESS_KEY": store.access_key, "CAIRN_ADMIN_SECRET_KEY": store.secret_key}
+    return clean_environment(**keys, CAIRN_ADMIN_ENDPOINT=store.admin.url)

@@ -27,6 +27,8 @@ async function run(text) {
   }
 })();
 </script>"""
+# The page and the test both compute a body from its length, so the test sends only the length to the page.
+BYTES = "const bytes = length => Uint8Array.from({length}, (_, at) => (at * 7 + (at >> 8)) & 255);"
 
 
 def chromium(directory, *own_hosts):
@@ -113,3 +115,21 @@ def handler_of(browser):
             """Suppresses the request log, which would clutter the output of failed tests."""
 
     return Handler
+
+
+def page_bytes(length):
+    """Returns the same bytes as the JavaScript function in BYTES."""
+    return bytes((at * 7 + (at >> 8)) & 255 for at in range(length))
+
+
+def allow_origin(s3, bucket, origin, **changes):
+    """Sets a CORS rule for pages of one origin."""
+    rule = {
+        "AllowedOrigins": [origin],
+        "AllowedMethods": ["GET", "PUT", "POST"],
+        "AllowedHeaders": ["*"],
+        "ExposeHeaders": ["ETag"],
+        "MaxAgeSeconds": 60,
+        **changes,
+    }
+    s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})

@@ -6,6 +6,7 @@ from collections import namedtuple
 
 from botocore.client import BaseClient
 
+from .accounts import new_bucket_name
 from .deployment import Deployment
 from .lifecycle import keys_of
 from .raw_http import Response, send
@@ -64,3 +65,12 @@ def text_in(s3: BaseClient, target: str) -> str:
 def lines_in(s3: BaseClient, target: str) -> list[AccessLine | JournalLine]:
     rows = [[field.strip('"') for field in FIELD.findall(line)] for line in text_in(s3, target).splitlines()]
     return [JournalLine(*row) if len(row) == len(JournalLine._fields) else AccessLine(*row) for row in rows]
+
+
+def logged_in_new_target(store: Deployment, source: str) -> str:
+    """Gives `source` an access log that only a flush delivers. Returns the target."""
+    s3, target = store.s3(), new_bucket_name()
+    s3.create_bucket(Bucket=target)
+    allow_logs(s3, target)
+    set_logging(store, source, target, HOURLY)
+    return target

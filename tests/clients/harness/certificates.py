@@ -30,3 +30,7 @@ class Authority:
         """Returns {name: serial number} for the certificates that are in `state`, for example "current"."""
         rows = [line.split() for line in self.command("list").splitlines()[1:]]
         return {row[0]: row[2] for row in rows if row[4] == state}
+
+
+def cert_command(cluster, *words, **options):
+    return run([cairn_binary(), "cluster", "cert", *words, *cluster.operator_arguments()], **options)

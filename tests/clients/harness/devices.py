@@ -26,6 +26,7 @@ read -r _
 fsfreeze --unfreeze "$folder" 2>/dev/null
 umount --lazy "$folder"
 """
+RESERVE_BYTES = (2 * 64 + 256) * MIB  # the space that Cairn keeps free on a disk: two segment files and the index
 
 
 class Device:
@@ -81,3 +82,10 @@ class Device:
                 yield fill
         finally:
             filler.unlink()
+
+
+def leave_free(device: Path, free_bytes: int) -> None:
+    """Fills a device as another program would, until only `free_bytes` are free."""
+    space = os.statvfs(device)
+    with (device / "filler").open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - free_bytes)

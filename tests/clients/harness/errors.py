@@ -1,4 +1,4 @@
-"""Asserts that a boto3 call fails with a given error."""
+"""Asserts that a boto3 call fails with a given error, or returns its status."""
 
 from contextlib import contextmanager
 
@@ -15,3 +15,10 @@ def refused(status, code=None):
     answer = caught.value.response
     found = answer["ResponseMetadata"]["HTTPStatusCode"], answer["Error"]["Code"]
     assert found == (status, str(status) if code is None else code), answer
+
+
+def status_of(call, **request):
+    try:
+        return call(**request)["ResponseMetadata"]["HTTPStatusCode"]
+    except ClientError as error:
+        return error.response["ResponseMetadata"]["HTTPStatusCode"]

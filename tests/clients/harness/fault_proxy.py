@@ -408,3 +408,21 @@ class Connection(BaseHTTPRequestHandler):
 
     def log_message(self, *_: object) -> None:
         pass
+
+
+def is_completion(request: Request) -> bool:
+    return request.method == "POST" and "uploadId" in request.query
+
+
+def asks_for(setting: str) -> When:
+    return lambda request: not request.key and setting in request.query
+
+
+def hide_from_listings(proxy: FaultProxy, when: When, *keys: str) -> Fault:
+    def edit(_: Request, answer: Answer) -> None:
+        def kept(found: re.Match[bytes]) -> bytes:
+            return b"" if re.search(rb"<Key>(.*?)<", found[0])[1].decode() in keys else found[0]
+
+        answer.body = LISTED_ENTRY.sub(kept, answer.body)
+
+    return proxy.rewrite(edit, when)

@@ -130,3 +130,9 @@ def file_sha256(path):
 def pattern(size, seed):
     """Returns random bytes that depend only on the seed."""
     return random.Random(seed).randbytes(size)
+
+
+def change_times(folder):
+    """Returns {path: ctime} for a folder and everything in it. A file gets a new ctime whenever its content, owner or
+    mode changes."""
+    return {path: path.stat().st_ctime_ns for path in [folder, *folder.rglob("*")]}

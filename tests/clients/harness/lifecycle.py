@@ -1,6 +1,7 @@
 """Sets lifecycle rules, and shows what they have left."""
 
 from collections.abc import Iterator
+from datetime import UTC, datetime
 
 from botocore.client import BaseClient
 
@@ -9,6 +10,15 @@ from .deployment import Deployment
 PAST = "2020-01-01T00:00:00Z"
 # This many days do not pass during a test, even if a day lasts a second.
 NEVER = 100_000
+TAG = {"Key": "kind", "Value": "scratch"}
+FUTURE = datetime(2099, 1, 1, tzinfo=UTC)
+MINIMUM = "TransitionDefaultMinimumObjectSize"
+ALL_ACTIONS = {
+    "Transitions": [{"Days": 40, "StorageClass": "GLACIER"}, {"Days": 0, "StorageClass": "STANDARD_IA"}],
+    "Expiration": {"Days": 365},
+    "NoncurrentVersionTransitions": [{"NoncurrentDays": 0, "StorageClass": "GLACIER_IR", "NewerNoncurrentVersions": 1}],
+    "NoncurrentVersionExpiration": {"NoncurrentDays": 7, "NewerNoncurrentVersions": 100},
+}
 
 
 def rule(name: str, where: str | dict = "", **actions: object) -> dict:
@@ -42,3 +52,28 @@ def walk(store: Deployment) -> None:
 
 def walk_job(store: Deployment) -> dict:
     return next(job for job in store.admin.show("job", "list")["jobs"] if job["name"] == "walk")
+
+
+def bare_rule(name: str, **fields: object) -> dict:
+    return {"ID": name, "Status": "Enabled", **fields}
+
+
+def expiry(name: str, days: int, **conditions: object) -> dict:
+    return bare_rule(name, Filter=conditions, Expiration={"Days": days})
+
+
+def rules_of(s3: BaseClient, bucket: str) -> list[dict]:
+    return s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
+
+
+def expire(store: Deployment, bucket: str, **prefixes: str) -> None:
+    rules = [
+        {"ID": name, "Status": "Enabled", "Filter": {"Prefix": prefix}, "Expiration": {"Days": 30}}
+        for name, prefix in prefixes.items()
+    ]
+    store.s3().put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+
+
+def expiring(store: Deployment, bucket: str) -> dict[str, str]:
+    rules = store.s3().get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
+    return {rule["ID"]: rule["Filter"]["Prefix"] for rule in rules}

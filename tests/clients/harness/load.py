@@ -9,12 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 from botocore.exceptions import BotoCoreError, ClientError
 from urllib3.exceptions import HTTPError
 
+from .accounts import new_bucket_name
 from .files import pattern
-from .waiting import DEADLINE_SECONDS
+from .waiting import DEADLINE_SECONDS, wait_until
 
 SIZES = (0, 100, 5_000, 16_385, 70_000, 300_000, 1_500_000)
 FAILURES = (ClientError, BotoCoreError, HTTPError, OSError)
 READERS = 8
+OBJECTS = [(f"before/{number}", SIZES[number % len(SIZES)]) for number in range(35)]
 
 
 def body_of(name, size):
@@ -126,3 +128,61 @@ def assert_all_read(store, bucket, expected):
     pages = store.s3().get_paginator("list_objects_v2").paginate(Bucket=bucket)
     listed = {entry["Key"] for page in pages for entry in page.get("Contents", [])}
     assert expected.keys() <= listed, sorted(expected.keys() - listed)[:5]
+
+
+def create_bucket(store):
+    name = new_bucket_name("faults")
+    store.s3(retries=3).create_bucket(Bucket=name)
+    return name
+
+
+def multipart_object(store, bucket, key="parts"):
+    """Makes an object of two parts; returns {key: digest}."""
+    bodies = [pattern(5 * 1024 * 1024, 1), pattern(1_234_567, 2)]
+    s3 = store.s3()
+    upload = s3.create_multipart_upload(Bucket=bucket, Key=key)["UploadId"]
+    parts = []
+    for number, body in enumerate(bodies, 1):
+        etag = s3.upload_part(Bucket=bucket, Key=key, UploadId=upload, PartNumber=number, Body=body)["ETag"]
+        parts.append({"PartNumber": number, "ETag": etag})
+    s3.complete_multipart_upload(Bucket=bucket, Key=key, UploadId=upload, MultipartUpload={"Parts": parts})
+    return {key: hashlib.sha256(b"".join(bodies)).hexdigest()}
+
+
+def create_filled_bucket(store):
+    """Creates a bucket with inline objects (stored with the metadata), erasure-coded objects and a multipart object.
+    Returns its name and {key: digest}."""
+    bucket = create_bucket(store)
+    return bucket, {**put_all(store, bucket, OBJECTS), **multipart_object(store, bucket)}
+
+
+def put_when_possible(store, bucket, items):
+    """Puts objects, retrying on 500 and 503. These errors are normal until the store notices the dead processes."""
+
+    def attempt():
+        try:
+            return put_all(store, bucket, items)
+        except ClientError as error:
+            assert error.response["ResponseMetadata"]["HTTPStatusCode"] in (500, 503), error
+            return None
+
+    return wait_until(attempt, "writes go on")
+
+
+def wrong_or_missing(store, bucket, expected):
+    """Returns the objects that cannot be read correctly right now, with the result of each read."""
+    found = read_all(store, bucket, list(expected))
+    return {name: found[name] for name in expected if found[name] != expected[name]}
+
+
+def assert_right_or_503(store, bucket, expected):
+    """Allows three outcomes for a read: the right bytes, the status 503, or a cut connection. At least one read must
+    fail. Inline objects must stay readable."""
+    failed = wrong_or_missing(store, bucket, expected)
+    for name, outcome in failed.items():
+        assert not isinstance(outcome, str), f"{name}: wrong bytes"
+        if isinstance(outcome, ClientError):
+            assert outcome.response["ResponseMetadata"]["HTTPStatusCode"] == 503, (name, outcome)
+    assert failed, "all objects were read, although 4+2 blobs need four of six nodes and three are down"
+    inline = [name for name, size in OBJECTS if size <= 16_384]
+    assert not [name for name in inline if name in failed], "inline objects must stay readable"

@@ -9,6 +9,8 @@ import ssl
 from collections import defaultdict
 from typing import NamedTuple
 
+from .waiting import wait_until
+
 DENIED = 2  # the error kind with which a node refuses a caller
 DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8  # frame types of HTTP/2 (RFC 9113)
 END_STREAM, ACK, END_HEADERS = 1, 1, 4  # their flags
@@ -137,3 +139,22 @@ class GrpcConnection:
             elif kind == HEADERS and flags & END_STREAM:
                 return body
         raise ConnectionResetError("the server has closed the connection")
+
+
+def serving_nodes(cluster):
+    return cluster.processes("metadata") + cluster.processes("storage")
+
+
+class OpenConnections:
+    """Connections to several nodes, which all accept the certificate at first."""
+
+    def __init__(self, processes, folder):
+        self.connections = [(connect(process, folder), f"{process['role']}/status") for process in processes]
+        assert not any(self.refusals())
+
+    def refusals(self):
+        return [connection.call(method).refusal for connection, method in self.connections]
+
+    def wait_for_refusal(self, reason):
+        """Waits until every node refuses calls for this reason."""
+        wait_until(lambda: all(reason in refusal for refusal in self.refusals()), f"all nodes say: {reason}")

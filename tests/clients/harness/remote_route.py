@@ -8,7 +8,7 @@ from botocore.client import BaseClient
 from .accounts import AdminCli, random_name
 from .bucket_comparison import listed_versions
 from .deployment import Deployment
-from .migration import SECONDS, Migrate
+from .migration import SECONDS, Migrate, Migration
 from .waiting import wait_until
 
 
@@ -101,3 +101,19 @@ def disable_all(store: Deployment) -> None:
     for route in AdminCli(store).call("replication", "status")["routes"]:
         if remote := route["destination"].get("remote"):
             AdminCli(store).text("replication", "disable", route["source"]["bucket"], "--to", remote)
+
+
+def with_write_back(migrate: Migrate, source: Deployment, bucket: str, *flags: str) -> tuple[Migration, RemoteRoute]:
+    return migrate.start(source, bucket, "--write-back", *flags), RemoteRoute(migrate.store, bucket, source, bucket)
+
+
+def wait_until_held(route: RemoteRoute, changes: int) -> None:
+    """Waits until every change is refused or delivered. Without a brake, the source has then lost its objects."""
+
+    def failures() -> bool:
+        (status,) = route.store.admin.show("replication", "status", route.bucket)["routes"]
+        listed = route.store.admin.show("replication", "failures", route.bucket)["failures"]
+        held = [one for one in listed if one["reason"] in ("DeleteHeld", "DstLeftOut")]
+        return status["state"] == "in-step" or len(held) == changes == status["lag_versions"]
+
+    wait_until(failures, "the write-back has dealt with all changes")

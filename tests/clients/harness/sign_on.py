@@ -10,6 +10,8 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+import pytest
+
 from .processes import Daemon, clean_environment, free_port, run
 from .waiting import wait_until
 
@@ -157,3 +159,19 @@ class Slapd:
     def group(self, name: str, *members: str) -> str:
         fields = [f"member: {dn}" for dn in (READER, *members)]
         return self.change(f"cn={name},{GROUPS}", "objectClass: groupOfNames", *fields)
+
+
+@pytest.fixture(scope="module")
+def authority(tmp_path_factory: pytest.TempPathFactory) -> PrivateAuthority:
+    return PrivateAuthority(tmp_path_factory.mktemp("authority"))
+
+
+@pytest.fixture
+def slapd(request: pytest.FixtureRequest, tmp_path: Path, authority: PrivateAuthority) -> Slapd:
+    slapd = Slapd(tmp_path, authority)
+    request.addfinalizer(slapd.daemon.kill)
+    slapd.alice = slapd.user("alice")
+    slapd.editors = slapd.group("editors", slapd.alice)
+    slapd.password_file = tmp_path / "ldap-password"
+    slapd.password_file.write_text(f"{READER_PASSWORD}\r\n")
+    return slapd

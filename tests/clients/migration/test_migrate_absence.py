@@ -4,14 +4,14 @@ them."""
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from test_migrate_clients import Folder
-from test_migrate_job import arrived, filled
 
 from harness import releases
 from harness.accounts import random_name
 from harness.errors import refused
 from harness.fault_proxy import is_download, is_listing
 from harness.foreign_stores import new_bucket
+from harness.imports import arrived, filled, purge
+from harness.key_folder import Folder
 from harness.migration import Migrate
 from harness.waiting import wait_until
 from harness.web_sources import write_files
@@ -19,14 +19,6 @@ from harness.web_sources import write_files
 KEYS = ["a", "b", "c", "folder/d"]
 DUMPS = [f"dump-{number:02}" for number in range(40)]
 NOTHING = {"keys": 0, "versions": 0, "bytes": 0}
-
-
-def purge(store, bucket, keys):
-    """Deletes every version of the keys."""
-    s3 = store.s3()
-    versions = s3.list_object_versions(Bucket=bucket).get("Versions", [])
-    doomed = [{"Key": one["Key"], "VersionId": one["VersionId"]} for one in versions if one["Key"] in keys]
-    s3.delete_objects(Bucket=bucket, Delete={"Objects": doomed})
 
 
 def omitting(proxy, *keys):

@@ -6,13 +6,12 @@ import shlex
 from urllib.parse import unquote
 
 import pytest
-from test_migrate_settle import current
 
 from harness.accounts import random_name
 from harness.errors import refused
 from harness.fault_proxy import Answer, download_of, is_download
 from harness.foreign_stores import new_bucket
-from harness.imports import put_in_parts
+from harness.imports import current_objects, put_in_parts
 from harness.kept_data import FOLDER, restore
 from harness.migration import Migrate
 from harness.remote_route import disable_all, tags, write
@@ -130,13 +129,13 @@ def test_excluded_keys_are_not_copied_served_or_listed(migrate, cairn, minio, pr
         s3.get_object(Bucket=bucket, Key="a.log")
     assert s3.list_objects_v2(Bucket=bucket, Delimiter="/")["CommonPrefixes"] == [{"Prefix": "dir/"}]
     versions = s3.list_object_versions(Bucket=bucket)["Versions"]
-    assert current(cairn, bucket).keys() == {version["Key"] for version in versions} == {"dir/c", "tmpfile"}
+    assert current_objects(cairn, bucket).keys() == {version["Key"] for version in versions} == {"dir/c", "tmpfile"}
     write(s3, bucket, "tmp/own", b"2")
     proof = migration.finish()["proof"]
     assert ("a.log", "left-out", "by --exclude *.log") in named(cairn, proof)
     assert (proof["equal"], proof["left_out"]) == (True, 3)
     assert {request.key for request in proxy.seen(is_download) if request.bucket == bucket} == {"dir/c", "tmpfile"}
-    assert current(cairn, bucket).keys() == {"dir/c", "tmpfile", "tmp/own"}
+    assert current_objects(cairn, bucket).keys() == {"dir/c", "tmpfile", "tmp/own"}
 
 
 def test_a_later_exclusion_keeps_the_copies_and_can_be_taken_back(migrate, cairn, minio):
@@ -151,10 +150,10 @@ def test_a_later_exclusion_keeps_the_copies_and_can_be_taken_back(migrate, cairn
         write(old, bucket, key, body)
     expected = dict.fromkeys(["x/changed", "x/deleted", "y/a", "z"], b"1")
     migration.wait()
-    assert current(cairn, bucket) == expected
+    assert current_objects(cairn, bucket) == expected
     assert [version["Key"] for version in cairn.s3().list_object_versions(Bucket=bucket)["Versions"]] == list(expected)
     assert migration.finish()["proof"]["equal"]
-    assert current(cairn, bucket) == expected
+    assert current_objects(cairn, bucket) == expected
 
 
 def test_with_write_back_an_exclusion_warns_and_protects_against_a_conditional_write(migrate, cairn, minio):
@@ -216,4 +215,4 @@ def test_a_list_of_urls_with_other_names_is_read_or_says_which_it_needs(migrate,
     (other := import_folder / "other.csv").write_text(f"url,filename\n{proxy.endpoint}/a,a.jpg\n")
     migrate.call("start", "--urls", other, bucket := random_name("bucket"))
     migrate.of(bucket).finish()
-    assert current(cairn, bucket) == {"a.jpg": b"picture"}
+    assert current_objects(cairn, bucket) == {"a.jpg": b"picture"}

@@ -10,14 +10,14 @@ import pytest
 
 from harness.accounts import AdminCli, random_name
 from harness.errors import refused
-from harness.fault_proxy import Answer, FaultProxy, about, error
+from harness.fault_proxy import Answer, FaultProxy, about, error, is_completion
 from harness.foreign_stores import new_bucket
+from harness.proofs import reservations
 from harness.remote_route import disable_all, replicate, tag, tags, write
 from harness.tiers import wait_for_counts
+from harness.versioned_tier import Tier
 from harness.waiting import wait_until
 from harness.web_sources import Azurite
-from migration.test_migrate_proof import reservations
-from migration.test_versioned_tiers import Tier
 
 PAGE = Answer(200, {"content-type": "text/html", "content-length": "20"}, b"<html>Sign in</html>")
 BLANKS = Answer(200, body=b'<?xml version="1.0" encoding="UTF-8"?>\n    ')
@@ -27,10 +27,6 @@ BLANKS = Answer(200, body=b'<?xml version="1.0" encoding="UTF-8"?>\n    ')
 def migrate(migrate, proxy_to):
     yield migrate
     disable_all(migrate.store)
-
-
-def is_completion(request):
-    return request.method == "POST" and "uploadId" in request.query
 
 
 @pytest.mark.parametrize(

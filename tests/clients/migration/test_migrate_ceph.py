@@ -8,13 +8,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from harness.ceph import SHARES_CEPH
-from harness.fault_proxy import is_listing
+from harness.fault_proxy import hide_from_listings, is_listing
 from harness.foreign_stores import new_bucket
 from harness.load import body_of
+from harness.proofs import detail, reservations, results
 from harness.remote_route import tag, write
 from harness.tiers import add_tier, wait_for_counts
-from migration.test_migrate_proof import detail, reservations, skip
-from migration.test_migrate_settings import results
 
 pytestmark = SHARES_CEPH
 MIB = 1 << 20
@@ -75,7 +74,7 @@ def test_cephs_count_finds_a_key_that_all_listings_skip_unless_parts_may_explain
     bucket, s3, proxy = new_bucket(ceph, versioned=True), ceph.s3(), proxy_to(ceph)
     write(s3, bucket, "a", b"1", None, b"2")
     write(s3, bucket, "skipped", b"1")
-    with skip(proxy, is_listing, "skipped"):
+    with hide_from_listings(proxy, is_listing, "skipped"):
         migration = migrate.start(proxy, bucket)
         proof = migration.failing("finish")["proof"]
     numbers, cause = detail(proof, "object-count").split(". ", 1)

@@ -12,8 +12,8 @@ from harness.fault_proxy import about, is_download, is_write
 from harness.foreign_stores import Minio, new_bucket
 from harness.lifecycle import keys_of
 from harness.migration import Migrate
+from harness.proofs import detail, reservations
 from harness.remote_route import tag, write
-from migration.test_migrate_proof import detail, reservations
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
 """What clients see in a bucket with a source (docs/reference/during-migration.md). The job is paused, so only the
 requests of a test copy anything."""
 
-import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -16,84 +15,17 @@ from harness.accounts import Keys, admin_cli, new_account, random_name
 from harness.errors import refused
 from harness.fault_proxy import FaultProxy, download_of, is_download, is_write
 from harness.foreign_stores import new_bucket
+from harness.key_folder import Folder
 from harness.migration import Migrate, importing_server
 from harness.waiting import wait_until
 from harness.web_sources import Nginx, write_files
-from test_website import Site, with_website_port
+from harness.websites import Site, with_website_port
 
 MIB = 1 << 20
 LARGE = os.urandom(5 * MIB)
-FACTS = ("ETag", "LastModified", "VersionId", "ContentLength", "ContentType", "Metadata")
 NO_CHECKSUMS = {"request_checksum_calculation": "when_required", "response_checksum_validation": "when_required"}
 UNVERSIONED = pytest.mark.parametrize("versioning", ["unversioned"])
 VERSIONED = pytest.mark.parametrize("versioning", ["versioned"])
-
-
-class Folder:
-    """The keys with one prefix. `folder.head_object("a")` is boto3's call for the key PREFIX + "a"."""
-
-    def __init__(self, s3, bucket, prefix=""):
-        self.s3, self.bucket, self.prefix = s3, bucket, prefix
-
-    def __getattr__(self, operation):
-        return lambda key, **more: getattr(self.s3, operation)(**self.name(key), **more)
-
-    def name(self, key):
-        return {"Bucket": self.bucket, "Key": self.prefix + key}
-
-    def through(self, s3):
-        return Folder(s3, self.bucket, self.prefix)
-
-    def put(self, key, body=b"old", **more):
-        return self.put_object(key, Body=body, **more)
-
-    def get(self, key, **more):
-        return self.get_object(key, **more)["Body"].read()
-
-    def facts(self, key, **more):
-        head = self.head_object(key, **more)
-        return [head.get(name) for name in FACTS]
-
-    def tag(self, key, value):
-        self.put_object_tagging(key, Tagging={"TagSet": [{"Key": "state", "Value": value}]})
-
-    def tags(self, key):
-        return [tag["Value"] for tag in self.get_object_tagging(key)["TagSet"]]
-
-    def put_parts(self, key, bodies, has_checksum=False, **condition):
-        checksum = {"ChecksumAlgorithm": "CRC32"} if has_checksum else {}
-        upload, parts = self.create_multipart_upload(key, **checksum)["UploadId"], []
-        for number, body in enumerate(bodies, 1):
-            part = self.upload_part(key, UploadId=upload, PartNumber=number, Body=body, **checksum)
-            parts.append({"PartNumber": number, "ETag": part["ETag"]})
-            parts[-1] |= {"ChecksumCRC32": part["ChecksumCRC32"]} if has_checksum else {}
-        return self.complete_multipart_upload(key, UploadId=upload, MultipartUpload={"Parts": parts}, **condition)
-
-    def pages(self, operation="list_objects_v2", **more):
-        return list(self.s3.get_paginator(operation).paginate(Bucket=self.bucket, Prefix=self.prefix, **more))
-
-    def names(self, operation="list_objects_v2", **more):
-        names = []
-        for page in self.pages(operation, **more):
-            keys = [entry["Key"] for entry in page.get("Contents", page.get("Versions", []))]
-            names += sorted(keys + [entry["Prefix"] for entry in page.get("CommonPrefixes", [])])
-        return [name.removeprefix(self.prefix) for name in names]
-
-    def arrived(self):
-        def stored_only(params, **_):
-            params["headers"]["cairn-stored-only"] = "true"
-
-        self.s3.meta.events.register("before-call.s3.ListObjectVersions", stored_only)
-        try:
-            return self.names("list_object_versions")
-        finally:
-            self.s3.meta.events.unregister("before-call.s3.ListObjectVersions", stored_only)
-
-    def set_policy(self, *statements):
-        common = {"Principal": "*", "Resource": f"arn:aws:s3:::{self.bucket}/{self.prefix}*"}
-        policy = {"Version": "2012-10-17", "Statement": [common | statement for statement in statements]}
-        self.s3.delete_public_access_block(Bucket=self.bucket)
-        self.s3.put_bucket_policy(Bucket=self.bucket, Policy=json.dumps(policy))
 
 
 @pytest.fixture(scope="module")

@@ -1,7 +1,6 @@
 """A migration reports each version of the source that Cairn hides without a client's choice, and knows its own."""
 
 import re
-from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -10,9 +9,9 @@ from harness.bucket_comparison import contents_of, differences, listed_versions
 from harness.errors import refused
 from harness.fault_proxy import is_listing
 from harness.foreign_stores import new_bucket
-from harness.imports import put_in_parts, reasons
+from harness.imports import outlast_clock_doubt, put_in_parts, reasons
+from harness.proofs import findings
 from harness.remote_route import RemoteRoute, disable_all, history, replicate
-from harness.waiting import wait_until
 
 
 @pytest.fixture
@@ -26,16 +25,6 @@ def write(store, bucket, key, *bodies, **more):
     s3, at = store.s3(), {"Bucket": bucket, "Key": key}
     answers = [s3.delete_object(**at) if body is None else s3.put_object(**at, Body=body, **more) for body in bodies]
     return [answer.get("VersionId") for answer in answers]
-
-
-def findings(migration):
-    return {one["key"]: one["result"] for one in migration.failing("finish")["proof"]["findings"]}
-
-
-def outlast_clock_doubt():
-    """Cairn knows the source's clock only from `Date` headers, which have whole seconds."""
-    end = datetime.now(UTC) + timedelta(seconds=2.1)
-    wait_until(lambda: datetime.now(UTC) > end, "the next write is later by both clocks")
 
 
 def with_write_back(migrate, source, bucket, *flags):

@@ -1,18 +1,19 @@
 """A source that loses objects at a bad moment: before a pass has seen it, during `finish`, or beside other changes."""
 
 import pytest
-from test_migrate_absence import DUMPS, KEYS, purge
-from test_migrate_clients import Folder
-from test_migrate_job import arrived, filled
-from test_migrate_write_back import wait_until_held, with_write_back
 
 from harness import releases
 from harness.fault_proxy import is_listing
 from harness.foreign_stores import new_bucket
+from harness.imports import arrived, filled, purge
+from harness.key_folder import Folder
 from harness.lifecycle import PAST, rule, set_rules
 from harness.migration import Migrate
-from harness.remote_route import history, write
+from harness.remote_route import history, wait_until_held, with_write_back, write
 from harness.waiting import wait_until
+
+KEYS = ["a", "b", "c", "folder/d"]
+DUMPS = [f"dump-{number:02}" for number in range(40)]
 
 
 def copied(migrate, source, bucket):

@@ -8,7 +8,7 @@ from harness.errors import refused
 from harness.fault_proxy import about, error
 from harness.foreign_stores import new_bucket
 from harness.imports import reasons
-from migration.test_migrate_clients import Folder
+from harness.key_folder import Folder
 
 HEADERS = {
     "legal-hold": ["x-amz-object-lock-legal-hold"],

@@ -10,10 +10,11 @@ import pytest
 
 from harness import manual
 from harness.accounts import admin_cli, random_name
-from harness.bucket_comparison import contents_of, differences, listed_versions, stored_only
+from harness.bucket_comparison import contents_of, differences, listed_versions
 from harness.fault_proxy import about, download_of, is_download, is_listing, is_write
 from harness.foreign_stores import new_bucket
-from harness.lifecycle import PAST, entries_of, keys_of, rule, set_rules, walk
+from harness.imports import arrived, filled
+from harness.lifecycle import PAST, keys_of, rule, set_rules, walk
 from harness.migration import Migrate
 from harness.processes import cairn_binary
 from harness.regions import SmallServer, admin_environment
@@ -21,19 +22,6 @@ from harness.waiting import wait_until
 
 # Enough keys for five ranges and two pages. Nearly all of them share a long prefix.
 MANY = ["a", *(f"logs/2024/05/{number:06}" for number in range(1100)), "ü"]
-
-
-def filled(store, keys, bucket=None, body=b"body"):
-    """Writes the keys into a new bucket, or into `bucket`. Returns the bucket."""
-    bucket, s3 = bucket or new_bucket(store), store.s3()
-    with ThreadPoolExecutor(8) as pool:
-        list(pool.map(lambda key: s3.put_object(Bucket=bucket, Key=key, Body=body), keys))
-    return bucket
-
-
-def arrived(store, bucket):
-    """Returns the keys that have a version in Cairn. This listing never asks the source."""
-    return [entry["Key"] for entry in entries_of(stored_only(store), bucket)]
 
 
 def failed_buckets(store):

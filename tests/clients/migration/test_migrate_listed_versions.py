@@ -11,14 +11,14 @@ from harness.bucket_comparison import stored_only
 from harness.errors import refused
 from harness.fault_proxy import is_download, is_listing
 from harness.foreign_stores import MC, new_bucket
+from harness.imports import arrived, filled
 from harness.lifecycle import entries_of
 from harness.migration import Migrate
 from harness.oss_clients import oss_bucket
 from harness.processes import run
 from harness.remote_route import RemoteRoute, replicate, write
+from harness.restores import restore_backup
 from harness.waiting import wait_until
-from migration.test_migrate_job import arrived, filled
-from migration.test_migrate_restore import restore
 
 ODD_KEYS = ["a b+c", "a%3Ab", "deep/er/1", "deep/er/2", "deep/x", "gone/1", "log-1", "log-2", "ü/ö"]
 
@@ -236,7 +236,7 @@ def test_a_suspended_migration_lists_its_copies_only_after_a_complete_pass(
         migration = Migrate(own_cairn.start()).start(proxy, bucket)
         migration.wait_for(complete_pass=lambda number: bool(number) == has_complete_pass)
         own_cairn.admin.command("metadata", "backup", tmp_path / "backup")
-        restore(own_cairn, tmp_path / "backup")
+        restore_backup(own_cairn, tmp_path / "backup")
     proxy.requests.clear()
     if has_complete_pass:
         assert ids(own_cairn.s3(), bucket, 1) == ids(minio.s3(), bucket)

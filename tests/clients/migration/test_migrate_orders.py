@@ -11,10 +11,10 @@ from botocore.exceptions import ClientError
 from harness.accounts import admin_cli
 from harness.fault_proxy import Answer, about, download_of, error, is_download
 from harness.foreign_stores import new_bucket
+from harness.imports import arrived, filled
 from harness.lifecycle import keys_of
 from harness.migration import Migrate
 from harness.waiting import wait_until
-from migration.test_migrate_job import arrived, filled
 
 
 def findings(line):

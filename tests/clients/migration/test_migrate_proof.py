@@ -10,14 +10,14 @@ import pytest
 from botocore.exceptions import ClientError
 
 from harness.accounts import AdminCli, random_name
-from harness.fault_proxy import Answer, is_listing
+from harness.fault_proxy import LISTED_ENTRY, Answer, asks_for, hide_from_listings, is_listing
 from harness.foreign_stores import new_bucket
+from harness.imports import put_versions
+from harness.lifecycle import expire, expiring
 from harness.processes import run
+from harness.proofs import copied, detail, named, reservations, results
 from harness.waiting import wait_until
-from migration.test_migrate_settings import asks_for, expire, expiring, results
-from migration.test_migrate_verify import copied, fill, named
 
-ENTRY = re.compile(rb"<(Version|DeleteMarker|Contents)>.*?</\1>", re.DOTALL)
 LONG_AGO = datetime(2020, 1, 1, tzinfo=UTC)
 
 
@@ -34,33 +34,14 @@ def in_pages(kind):
     return lambda request: kind(request) and not request.query.get("prefix")
 
 
-def skip(proxy, when, *keys):
-    def edit(_, answer):
-        def kept(found):
-            return b"" if re.search(rb"<Key>(.*?)<", found[0])[1].decode() in keys else found[0]
-
-        answer.body = ENTRY.sub(kept, answer.body)
-
-    return proxy.rewrite(edit, when)
-
-
-def reservations(verdict):
-    return {reservation["kind"]: reservation["text"] for reservation in verdict["reservations"]}
-
-
-def detail(proof, name):
-    (found,) = [setting["detail"] for setting in proof["settings"] if setting["name"] == name]
-    return found
-
-
 def read(store, bucket, key, **more):
     return store.s3().get_object(Bucket=bucket, Key=key, **more)["Body"].read()
 
 
 def test_keys_that_the_pages_of_versions_skip_are_found_and_copied(migrate, cairn, minio, proxy):
     bucket, skipped = new_bucket(minio, versioned=True), ["k0000", "k0300", "k0301", "k0599"]
-    fill(minio, bucket, *(f"k{number:04}" for number in range(600)), "k0300")
-    skip(proxy, in_pages(of_versions), *skipped)
+    put_versions(minio, bucket, *(f"k{number:04}" for number in range(600)), "k0300")
+    hide_from_listings(proxy, in_pages(of_versions), *skipped)
     migration = copied(migrate, proxy, bucket)
     proof = migration.failing("verify")["proof"]
     missing = [(key, "missing") for key in sorted([*skipped, "k0300"])]
@@ -79,10 +60,10 @@ def test_keys_that_the_pages_of_versions_skip_are_found_and_copied(migrate, cair
 
 def test_a_copy_that_the_pages_of_versions_skip_has_not_left_the_source(migrate, cairn, minio, proxy):
     bucket = new_bucket(minio)
-    fill(minio, bucket, "a", "b", "c")
+    put_versions(minio, bucket, "a", "b", "c")
     migration = migrate.start(proxy, bucket)
     migration.wait()
-    skip(proxy, in_pages(of_versions), "a", "b", "c")
+    hide_from_listings(proxy, in_pages(of_versions), "a", "b", "c")
     line = migration.wait()
     assert (line["state"], line["hidden"]["keys"]) == ("following", 0)
     assert migration.finish()["proof"]["matching"] == 3
@@ -91,8 +72,8 @@ def test_a_copy_that_the_pages_of_versions_skip_has_not_left_the_source(migrate,
 @pytest.mark.parametrize("versioned", [False, True])
 def test_a_key_that_no_listing_of_versions_shows_is_copied_by_name(migrate, cairn, minio, proxy, versioned):
     bucket = new_bucket(minio, versioned=versioned)
-    fill(minio, bucket, "a", "b", "b")
-    skip(proxy, of_versions, "b")
+    put_versions(minio, bucket, "a", "b", "b")
+    hide_from_listings(proxy, of_versions, "b")
     migration = migrate.start(proxy, bucket)
     if versioned:
         (finding,) = migration.failing("finish")["proof"]["findings"]
@@ -105,7 +86,7 @@ def test_a_key_that_no_listing_of_versions_shows_is_copied_by_name(migrate, cair
 
 def test_a_lasting_contradiction_between_the_listings_is_a_finding(migrate, cairn, minio, proxy):
     bucket = new_bucket(minio, versioned=True)
-    ids = fill(minio, bucket, "deleted", "paged", "stale", "ours")
+    ids = put_versions(minio, bucket, "deleted", "paged", "stale", "ours")
     newest = minio.s3().put_object(Bucket=bucket, Key="stale", Body=b"newer")["VersionId"]
     marker = minio.s3().delete_object(Bucket=bucket, Key="deleted")["VersionId"]
 
@@ -113,11 +94,11 @@ def test_a_lasting_contradiction_between_the_listings_is_a_finding(migrate, cair
         def kept(found):
             return b"" if newest.encode() in found[0] or marker.encode() in found[0] else found[0]
 
-        answer.body = ENTRY.sub(kept, answer.body).replace(b"<IsLatest>false", b"<IsLatest>true")
+        answer.body = LISTED_ENTRY.sub(kept, answer.body).replace(b"<IsLatest>false", b"<IsLatest>true")
 
     proxy.rewrite(without_latest, of_versions)
-    skip(proxy, in_pages(of_current_keys), "paged")
-    skip(proxy, of_current_keys, "ours")
+    hide_from_listings(proxy, in_pages(of_current_keys), "paged")
+    hide_from_listings(proxy, of_current_keys, "ours")
     migration = migrate.start(proxy, bucket)
     cairn.s3().delete_object(Bucket=bucket, Key="ours", VersionId=ids["ours"])
     proof = migration.failing("finish")["proof"]
@@ -129,7 +110,7 @@ def test_a_lasting_contradiction_between_the_listings_is_a_finding(migrate, cair
 
 def test_a_write_back_between_the_two_listings_is_no_finding(migrate, cairn, minio, proxy):
     bucket = new_bucket(minio, versioned=True)
-    fill(minio, bucket, "same", "replaced")
+    put_versions(minio, bucket, "same", "replaced")
     migration = copied(migrate, proxy, bucket, "--write-back")
     before = []
     with proxy.rewrite(lambda _, answer: before.append(answer), in_pages(of_current_keys)):
@@ -146,9 +127,9 @@ def test_a_write_back_between_the_two_listings_is_no_finding(migrate, cairn, min
 
 def test_an_exact_count_finds_the_keys_that_both_listings_skip(migrate, cairn, proxy_to):
     bucket, proxy = new_bucket(cairn, versioned=True), proxy_to(cairn)
-    fill(cairn, bucket, "a", "a", "deleted", "in/b")
+    put_versions(cairn, bucket, "a", "a", "deleted", "in/b")
     cairn.s3().delete_object(Bucket=bucket, Key="deleted")
-    with skip(proxy, is_listing, "deleted"):
+    with hide_from_listings(proxy, is_listing, "deleted"):
         migration = migrate.start(proxy, bucket, to=random_name("new"))
         proof = migration.failing("finish")["proof"]
     assert results(proof)["object-count"] == "different" and not proof["findings"]
@@ -162,13 +143,13 @@ def test_an_exact_count_finds_the_keys_that_both_listings_skip(migrate, cairn, p
 
 def test_a_count_that_has_moved_with_the_source_is_no_finding(migrate, cairn, proxy_to):
     bucket, proxy = new_bucket(cairn), proxy_to(cairn)
-    fill(cairn, bucket, "a")
+    put_versions(cairn, bucket, "a")
     migration = migrate.start(proxy, bucket, to=random_name("new"))
     migration.wait()
     migration.command("pause")
 
     def write_first(request, forward):
-        fill(cairn, bucket, "late")
+        put_versions(cairn, bucket, "late")
         return forward(request)
 
     write = proxy.intercept(write_first, lambda request: "cairn-usage" in request.headers, times=1)
@@ -178,7 +159,7 @@ def test_a_count_that_has_moved_with_the_source_is_no_finding(migrate, cairn, pr
 
 def test_a_late_count_that_is_higher_is_a_reservation(migrate, minio, proxy):
     bucket = new_bucket(minio)
-    fill(minio, bucket, "a")
+    put_versions(minio, bucket, "a")
     usage = json.dumps({"lastUpdate": "2026-01-01T00:00:00Z", "bucketsUsageInfo": {bucket: {"objectsCount": 3}}})
     proxy.intercept(lambda *_: Answer(200, {}, usage.encode()), lambda request: "datausageinfo" in request.target)
     proof = migrate.start(proxy, bucket).finish()["proof"]
@@ -186,7 +167,7 @@ def test_a_late_count_that_is_higher_is_a_reservation(migrate, minio, proxy):
 
 
 def test_a_source_with_one_usable_listing_says_so(migrate, seaweedfs):
-    fill(seaweedfs, bucket := new_bucket(seaweedfs), "a")
+    put_versions(seaweedfs, bucket := new_bucket(seaweedfs), "a")
     (plan,) = migrate.call("plan", f"{migrate.remote(seaweedfs)}/{bucket}")["buckets"]
     proof = migrate.start(seaweedfs, bucket).finish()["proof"]
     assert proof["ways"] == ["ListObjectVersions"] and "one-listing" in reservations(plan).keys() & reservations(proof)
@@ -207,7 +188,7 @@ def test_plan_and_the_verdict_say_once_what_was_not_seen(migrate, own_minio, pro
 @pytest.mark.parametrize("versioned", [False, True])
 def test_the_keys_that_minio_hides_are_copied_by_name_and_proved(migrate, cairn, minio, tmp_path, versioned):
     bucket, hidden = new_bucket(minio, versioned=versioned), ["cat.jpg/sizes/1 ä", "cat.jpg/thumb"]
-    fill(minio, bucket, "cat.jpg", "cat.jpg.txt", *hidden, *hidden)
+    put_versions(minio, bucket, "cat.jpg", "cat.jpg.txt", *hidden, *hidden)
     migration = migrate.start(minio, bucket)
     migration.wait()
     command = re.search(r"find \. -name.*?top = \$0 }'", migrate.text("keys", "--help"), re.DOTALL)[0]
@@ -257,7 +238,7 @@ def test_old_files_that_the_targets_own_rule_would_expire_are_a_finding(migrate,
 def test_copied_rules_count_by_tag_and_an_accepted_expiry_stays_a_reservation(migrate, minio, proxy):
     bucket = new_bucket(minio)
     minio.s3().put_object(Bucket=bucket, Key="temporary", Body=b"12", Tagging="state=temp")
-    fill(minio, bucket, "final")
+    put_versions(minio, bucket, "final")
     rule = (
         "<LifecycleConfiguration><Rule><ID>temp</ID><Status>Enabled</Status><Filter><Tag><Key>state</Key><Value>temp"
         "</Value></Tag></Filter><Expiration><Date>2021-01-01T00:00:00Z</Date></Expiration></Rule>"
@@ -301,7 +282,7 @@ def test_minios_quota_starts_at_finish_and_cannot_block_the_copy(migrate, cairn,
     proof = migration.finish()["proof"]
     assert (results(proof), proof["matching"]) == ({"quota": "at-finish"}, 1) and "quota" in reservations(proof)
     with pytest.raises(ClientError, match="Quota"):
-        fill(cairn, bucket, "more")
+        put_versions(cairn, bucket, "more")
     assert results(migration.command("verify")["proof"]) == {"quota": "equal"}
 
 

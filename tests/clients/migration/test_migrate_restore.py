@@ -8,23 +8,15 @@ from harness.accounts import admin_cli
 from harness.errors import refused
 from harness.fault_proxy import is_write
 from harness.foreign_stores import new_bucket
+from harness.imports import arrived, filled
 from harness.lifecycle import keys_of, rule, set_rules
 from harness.migration import Migrate
 from harness.processes import cairn_binary, run
+from harness.restores import restore_backup
 from harness.survival import wait_until_in_step
 from harness.waiting import wait_until
-from migration.test_migrate_job import arrived, filled
 
 KEYS = [f"key-{number:02}" for number in range(20)]
-
-
-def restore(server, backup, *more):
-    """Restores a backup into a server with one disk, and starts the server."""
-    (disk,) = server.disks()
-    server.stop()
-    flags = ["--replace", "--data", disk, "--cluster-key-file", disk / "cluster-key"]
-    run([cairn_binary(), "admin", "metadata", "restore", backup, *flags, *more])
-    server.start()
 
 
 def empty(store, bucket):
@@ -49,7 +41,7 @@ def revived(own_cairn, minio, proxy, tmp_path):
     assert migration.finish()["proof"]["equal"]
     empty(minio, migration.bucket)
     proxy.requests.clear()
-    restore(own_cairn, tmp_path / "backup")
+    restore_backup(own_cairn, tmp_path / "backup")
     return migration
 
 
@@ -110,7 +102,7 @@ def test_nothing_is_written_back_until_the_migration_is_resumed(own_cairn, minio
     migration = Migrate(own_cairn.start()).start(proxy, bucket := filled(minio, KEYS), "--write-back")
     migration.wait_for(complete_pass=1)
     own_cairn.admin.command("metadata", "backup", tmp_path / "backup")
-    restore(own_cairn, tmp_path / "backup")
+    restore_backup(own_cairn, tmp_path / "backup")
     proxy.requests.clear()
     own_cairn.s3().delete_object(Bucket=bucket, Key=KEYS[0])
     rules = own_cairn.admin.show("metadata", "finish-restore")["standing_rules"]
@@ -130,7 +122,7 @@ def test_a_suspended_migration_calls_no_uncopied_key_missing(own_cairn, minio, p
     copied, uncopied = ({"Bucket": bucket, "Key": key} for key in KEYS[:2])
     own_cairn.s3().get_object(**copied)["Body"].read()
     own_cairn.admin.command("metadata", "backup", tmp_path / "backup")
-    restore(own_cairn, tmp_path / "backup")
+    restore_backup(own_cairn, tmp_path / "backup")
     proxy.requests.clear()
     s3 = own_cairn.s3()
     with refused(503, "ServiceUnavailable"):
@@ -155,7 +147,7 @@ def test_a_suspended_migration_removes_no_version_whose_history_may_be_uncopied(
     latest = own_cairn.s3().get_object(Bucket=bucket, Key=KEYS[0])
     latest["Body"].read()
     own_cairn.admin.command("metadata", "backup", tmp_path / "backup")
-    restore(own_cairn, tmp_path / "backup")
+    restore_backup(own_cairn, tmp_path / "backup")
     s3, key = own_cairn.s3(), {"Bucket": bucket, "Key": KEYS[0]}
     with refused(503, "ServiceUnavailable"):
         s3.delete_object(**key, VersionId=latest["VersionId"])
@@ -169,7 +161,7 @@ def test_a_rehearsal_follows_the_source_and_never_changes_it(own_cairn, minio, p
     own_cairn.stop()
     shutil.copytree(own_cairn.disks()[0], own_cairn.directory / "copy" / "disk1")
     own_cairn.data = own_cairn.directory / "copy"
-    restore(own_cairn, tmp_path / "backup", "--rehearsal")
+    restore_backup(own_cairn, tmp_path / "backup", "--rehearsal")
     proxy.requests.clear()
     assert own_cairn.admin.show("metadata", "finish-restore", "--reclaim")["is_rehearsal"]
     migration.command("resume")
@@ -191,7 +183,7 @@ def test_finish_restore_first_lists_each_standing_rule(own_cairn, proxy, tmp_pat
     admin.text("kms", "create", "doomed")
     admin.text("kms", "delete", "doomed")
     own_cairn.admin.command("metadata", "backup", tmp_path / "backup")
-    restore(own_cairn, tmp_path / "backup")
+    restore_backup(own_cairn, tmp_path / "backup")
 
     checked = admin.call("metadata", "check-restore")
     actions = {(line["bucket"], line["kind"]): line["action"] for line in checked["standing_rules"]}

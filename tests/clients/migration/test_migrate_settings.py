@@ -8,9 +8,11 @@ import pytest
 from botocore.exceptions import ClientError
 
 from harness.accounts import AdminCli, random_name
-from harness.fault_proxy import Answer, is_listing, is_write
+from harness.fault_proxy import Answer, asks_for, is_listing, is_write
 from harness.foreign_stores import new_bucket
+from harness.lifecycle import expire, expiring
 from harness.processes import http_status
+from harness.proofs import results
 
 STRANGER = {"AWS": "arn:aws:iam::111122223333:user/ann"}
 
@@ -32,30 +34,9 @@ def tags_of(store, bucket):
     return {tag["Key"]: tag["Value"] for tag in store.s3().get_bucket_tagging(Bucket=bucket)["TagSet"]}
 
 
-def expire(store, bucket, **prefixes):
-    rules = [
-        {"ID": name, "Status": "Enabled", "Filter": {"Prefix": prefix}, "Expiration": {"Days": 30}}
-        for name, prefix in prefixes.items()
-    ]
-    store.s3().put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
-
-
-def expiring(store, bucket):
-    rules = store.s3().get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
-    return {rule["ID"]: rule["Filter"]["Prefix"] for rule in rules}
-
-
-def asks_for(setting):
-    return lambda request: not request.key and setting in request.query
-
-
 def show(proxy, setting, document):
     """Lets the source show a setting that MinIO lacks."""
     proxy.intercept(lambda *_: Answer(200, {}, document.encode()), asks_for(setting))
-
-
-def results(proof):
-    return {setting["name"]: setting["result"] for setting in proof["settings"]}
 
 
 def test_the_settings_of_minio_arrive_under_another_name_and_lifecycle_waits_for_finish(migrate, cairn, minio):

@@ -5,11 +5,11 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from test_migrate_conflicts import findings, outlast_clock_doubt
 
 from harness.fault_proxy import download_of, is_download, is_listing
 from harness.foreign_stores import new_bucket
-from harness.imports import put_in_parts, reasons
+from harness.imports import current_objects, outlast_clock_doubt, put_in_parts, reasons
+from harness.proofs import findings
 from harness.remote_route import RemoteRoute, disable_all, history, tag, write
 
 MIB = 1 << 20
@@ -19,12 +19,6 @@ MIB = 1 << 20
 def migrate(migrate, proxy_to):
     yield migrate
     disable_all(migrate.store)
-
-
-def current(store, bucket):
-    s3 = store.s3()
-    keys = [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
-    return {key: s3.get_object(Bucket=bucket, Key=key)["Body"].read() for key in keys}
 
 
 def settle(migration, side, *words):
@@ -73,10 +67,10 @@ def test_without_versioning_the_sources_side_asks_and_the_key_follows_again(migr
     assert "--yes" in said and "deleted:" not in said
     assert "no conflict" in migrate.refusal("settle", bucket, "written", "quiet", "--take", "source", "--yes")
     assert "0 of 2 conflicts" in migrate.text("settle", bucket, "--all", "--take", "source", "--dry-run")
-    assert current(cairn, bucket) == {"written": b"cairn", "quiet": b"first"}
+    assert current_objects(cairn, bucket) == {"written": b"cairn", "quiet": b"first"}
     settle(migration, "source", "deleted")
     settle(migration, "source", "written", "--yes")
-    assert current(cairn, bucket) == current(minio, bucket)
+    assert current_objects(cairn, bucket) == current_objects(minio, bucket)
     write(minio.s3(), bucket, "written", b"third")
     assert migration.finish()["proof"]["matching"] == 3
     assert migration.differences() == []
@@ -96,7 +90,7 @@ def test_cairns_side_moves_no_bytes_and_holds_for_the_present_version(migrate, c
     assert findings(migration) == {"written": "conflict", "deleted": "conflict"}
     settle(migration, "cairn", "--all")
     migration.finish()
-    assert current(cairn, bucket) == {"written": b"cairn", "quiet": b"first"}
+    assert current_objects(cairn, bucket) == {"written": b"cairn", "quiet": b"first"}
 
 
 @pytest.mark.parametrize("versioned", [False, True])
@@ -119,7 +113,7 @@ def test_with_write_back_both_sides_end_equal(migrate, cairn, minio, side, versi
     assert migration.finish()["proof"]["equal"]
     expected = {"written": side.encode(), "unsent": side.encode(), "quiet": b"first"}
     expected |= {"deleted": b"source"} if side == "source" else {}
-    assert current(cairn, bucket) == current(minio, bucket) == expected
+    assert current_objects(cairn, bucket) == current_objects(minio, bucket) == expected
 
 
 @pytest.mark.parametrize("body", [b"racing", None])
@@ -131,7 +125,10 @@ def test_a_change_during_the_command_is_not_lost(migrate, cairn, proxy, body):
         held.wait()
         write(cairn.s3(), bucket, "written", body)
     assert "written: NOT SETTLED: it has changed" in said.result()
-    assert (current(cairn, bucket).get("written"), current(cairn, bucket)["deleted"]) == (body, b"source")
+    assert (current_objects(cairn, bucket).get("written"), current_objects(cairn, bucket)["deleted"]) == (
+        body,
+        b"source",
+    )
 
 
 @pytest.mark.parametrize("versioned", [False, True])
@@ -151,7 +148,7 @@ def test_objects_from_before_the_start_are_settled(migrate, cairn, minio, side, 
     migration = migrate.start(minio, bucket, "--yes")
     assert settle(migration, side, "--all", "--yes").keys() == ours.keys() - {"same"}
     migration.finish()
-    assert current(cairn, bucket) == (current(minio, bucket) if side == "source" else ours)
+    assert current_objects(cairn, bucket) == (current_objects(minio, bucket) if side == "source" else ours)
     if versioned and side == "source":
         assert history(cairn, bucket)["older"] == [b"1", b"new", b"22", b"new"]
         assert history(cairn, bucket)["large"] == [b"3", large]
@@ -172,7 +169,7 @@ def test_a_locked_copy_stays_whichever_side_is_taken(migrate, cairn, minio, side
         old.delete_object(Bucket=bucket, Key=key, VersionId=version)
     assert settle(migration, side, "--all").keys() == held.keys()
     ours = {"only": b"held", "latest": b"held", "old": b"newer"}
-    assert current(cairn, bucket) == (current(minio, bucket) if side == "source" else ours)
+    assert current_objects(cairn, bucket) == (current_objects(minio, bucket) if side == "source" else ours)
     write(old, bucket, "old", b"follows")
     migration.finish()
     assert all(b"held" in versions for versions in history(cairn, bucket).values())
@@ -214,8 +211,10 @@ def test_a_tagged_copy_without_an_original_is_kept_or_deleted(migrate, cairn, mi
     settle(migration, "source", "dropped", "--yes")
     settle(migration, "cairn", "kept")
     migration.finish()
-    assert current(cairn, bucket).keys() - current(minio, bucket).keys() == (set() if flags else {"kept"})
-    assert current(cairn, bucket)["kept"] == b"1" and len(current(cairn, bucket)) == 31
+    assert current_objects(cairn, bucket).keys() - current_objects(minio, bucket).keys() == (
+        set() if flags else {"kept"}
+    )
+    assert current_objects(cairn, bucket)["kept"] == b"1" and len(current_objects(cairn, bucket)) == 31
 
 
 def test_a_version_above_an_undone_write_is_declined_or_taken(migrate, cairn, minio):
@@ -243,4 +242,4 @@ def test_a_file_that_is_replaced_by_an_older_one_is_a_conflict(migrate, cairn, i
     assert findings(migration) == {"a": "conflict"}
     settle(migration, "source", "a", "--yes")
     assert migration.finish()["proof"]["matching"] == 1
-    assert current(cairn, bucket) == {"a": b"restored"}
+    assert current_objects(cairn, bucket) == {"a": b"restored"}

@@ -1,8 +1,5 @@
 """`cairn migrate verify` compares a bucket with its source, and writes a report."""
 
-import csv
-import io
-import json
 import os
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -12,45 +9,19 @@ from urllib.parse import unquote
 from harness.accounts import new_account
 from harness.fault_proxy import LISTED_ENTRY, about, download_of, is_download, is_listing, is_write
 from harness.foreign_stores import new_bucket
+from harness.imports import put_versions
 from harness.migration import Migrate
 from harness.processes import http_status
+from harness.proofs import copied, named, report_of
 
 MIB = 1 << 20
 TAGS = {"TagSet": [{"Key": "colour", "Value": "red"}]}
 
 
-def report_of(store, proof):
-    """Returns the CSV lines, after checking the stored summary."""
-    s3, (bucket, prefix) = store.s3(), proof["report"].split("/", 1)
-    keys = [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket, Prefix=prefix)["Contents"]]
-    keys = [key for key in keys if not key.startswith(f"{prefix}findings/")]
-    summary, *files = [s3.get_object(Bucket=bucket, Key=key)["Body"].read().decode() for key in keys]
-    assert json.loads(summary) == proof and len(files) == proof["files"]
-    return [line for file in files for line in csv.DictReader(io.StringIO(file))]
-
-
-def named(store, proof):
-    lines = [line for line in report_of(store, proof) if line["result"] != "matching"]
-    return sorted((unquote(line["key"]), line["result"], line["detail"]) for line in lines)
-
-
-def fill(store, bucket, *keys):
-    s3 = store.s3()
-    return {key: s3.put_object(Bucket=bucket, Key=key, Body=b"12345678").get("VersionId") for key in keys}
-
-
-def copied(migrate, source, bucket, *flags):
-    """Returns a migration that has copied everything, and is paused so that it mends nothing."""
-    migration = migrate.start(source, bucket, *flags)
-    migration.wait()
-    migration.command("pause")
-    return migration
-
-
 def test_an_equal_bucket_gets_a_private_report_with_a_line_for_each_version(migrate, cairn, minio, proxy):
     bucket, old = new_bucket(minio, versioned=True), minio.s3()
     keys = ["-1", '=SUM(1,2) "ä"+%41', "deleted", "deleted", "empty", "kms", "large"]
-    ids = fill(minio, bucket, *keys[:3])
+    ids = put_versions(minio, bucket, *keys[:3])
     old.delete_object(Bucket=bucket, Key="deleted")
     old.put_object(Bucket=bucket, Key="empty", Tagging="a=b", Metadata={"c": "d"})
     old.put_object(Bucket=bucket, Key="kms", Body=b"secret", ServerSideEncryption="aws:kms", SSEKMSKeyId=minio.kms_key)
@@ -79,8 +50,10 @@ def test_an_equal_bucket_gets_a_private_report_with_a_line_for_each_version(migr
 
 def test_verify_names_each_difference_that_is_planted_on_either_side(migrate, cairn, minio, proxy):
     bucket, old, new = new_bucket(minio, locked=True), minio.s3(), cairn.s3()
-    ids = fill(minio, bucket, "same", "gone", "marked", "tags", "hold", "retention", "order", "order", "time", "etag")
-    ids |= fill(minio, bucket, "size", "body", "metadata", "type", "our-tags", "our-hold", "our-delete")
+    ids = put_versions(
+        minio, bucket, "same", "gone", "marked", "tags", "hold", "retention", "order", "order", "time", "etag"
+    )
+    ids |= put_versions(minio, bucket, "size", "body", "metadata", "type", "our-tags", "our-hold", "our-delete")
 
     # Nobody can edit a version in Cairn. So the source lies while it is copied, and Cairn stores wrong copies.
     def wrong_listing(_, answer):
@@ -117,7 +90,7 @@ def test_verify_names_each_difference_that_is_planted_on_either_side(migrate, ca
     with proxy.rewrite(wrong_listing, is_listing), proxy.intercept(wrong_object, is_download):
         migration = copied(migrate, proxy, bucket)
 
-    fill(minio, bucket, "new")
+    put_versions(minio, bucket, "new")
     old.delete_object(Bucket=bucket, Key="gone", VersionId=ids["gone"])
     old.delete_object(Bucket=bucket, Key="marked")
     old.put_object_tagging(Bucket=bucket, Key="tags", Tagging=TAGS)
@@ -125,7 +98,7 @@ def test_verify_names_each_difference_that_is_planted_on_either_side(migrate, ca
     retention = {"Mode": "GOVERNANCE", "RetainUntilDate": datetime.now(UTC) + timedelta(days=1)}
     old.put_object_retention(Bucket=bucket, Key="retention", Retention=retention)
     old.put_bucket_tagging(Bucket=bucket, Tagging=TAGS)
-    fill(cairn, bucket, "our-write")
+    put_versions(cairn, bucket, "our-write")
     new.put_object_tagging(Bucket=bucket, Key="our-tags", Tagging=TAGS)
     new.put_object_legal_hold(Bucket=bucket, Key="our-hold", LegalHold={"Status": "ON"})
     new.delete_object(Bucket=bucket, Key="our-delete", VersionId=ids["our-delete"])
@@ -160,7 +133,7 @@ def test_verify_names_each_difference_that_is_planted_on_either_side(migrate, ca
 
 def test_changes_of_clients_are_equal_but_conflicts_and_refused_objects_are_not(migrate, cairn, minio, proxy):
     bucket = new_bucket(minio)
-    fill(minio, bucket, "both", "deleted", "replaced")
+    put_versions(minio, bucket, "both", "deleted", "replaced")
     migration = copied(migrate, proxy, bucket)
     cairn.s3().put_object(Bucket=bucket, Key="both", Body=b"ours")
     cairn.s3().delete_object(Bucket=bucket, Key="deleted")
@@ -178,7 +151,7 @@ def test_changes_of_clients_are_equal_but_conflicts_and_refused_objects_are_not(
 
 def test_a_key_is_read_again_before_it_counts_as_different(migrate, minio, proxy):
     bucket = new_bucket(minio)
-    fill(minio, bucket, "damaged", "rewritten")
+    put_versions(minio, bucket, "damaged", "rewritten")
     migration = copied(migrate, proxy, bucket)
     damage = proxy.corrupt_body(download_of("damaged"), times=1)
     with ThreadPoolExecutor() as pool, proxy.hold(about("rewritten"), times=1) as held:
@@ -192,7 +165,7 @@ def test_a_key_is_read_again_before_it_counts_as_different(migrate, minio, proxy
 
 def test_verify_waits_through_an_outage_and_takes_hidden_attributes_for_findings(migrate, minio, proxy):
     bucket = new_bucket(minio, locked=True)
-    fill(minio, bucket, "a")
+    put_versions(minio, bucket, "a")
     migration = copied(migrate, proxy, bucket)
     with ThreadPoolExecutor() as pool, proxy.refuse(403, "InvalidAccessKeyId", about("a")):
         verifying = pool.submit(migration.command, "verify")
@@ -207,12 +180,12 @@ def test_verify_waits_through_an_outage_and_takes_hidden_attributes_for_findings
 
 def test_verify_works_after_finish_and_respects_the_options(migrate, cairn, minio):
     bucket = new_bucket(minio, versioned=True)
-    fill(minio, bucket, "in/a", "in/a", "out")
+    put_versions(minio, bucket, "in/a", "in/a", "out")
     migration = migrate.start(minio, f"{bucket}/in/", "--latest-only", to=f"{bucket}/new/")
     proof = migration.finish()["proof"]
     assert (proof["equal"], proof["matching"], proof["left_out"]) == (True, 1, 1)
     assert migration.command("verify", "--deep")["proof"]["bodies"]["read_again"] == 1
-    fill(minio, bucket, "in/late")
+    put_versions(minio, bucket, "in/late")
     line = migration.failing("verify")
     assert [(finding["key"], finding["result"]) for finding in line["proof"]["findings"]] == [("new/late", "missing")]
     assert line["state"] == "finished" and cairn.s3().list_objects_v2(Bucket=bucket)["KeyCount"] == 1
@@ -243,7 +216,7 @@ def test_a_report_goes_only_into_another_bucket_of_the_same_owner(migrate, cairn
 
 def test_deep_goes_on_within_a_body_after_a_crash(own_cairn, minio, proxy):
     bucket = new_bucket(minio)
-    fill(minio, bucket, "a")
+    put_versions(minio, bucket, "a")
     minio.s3().put_object(Bucket=bucket, Key="large", Body=os.urandom(2 * MIB))
     migration = copied(Migrate(own_cairn.start()), proxy, bucket)
     with ThreadPoolExecutor() as pool, proxy.hold_answer(download_of("large"), midway=True) as half:
@@ -266,8 +239,8 @@ def test_deep_goes_on_within_a_body_after_a_crash(own_cairn, minio, proxy):
 
 def test_verify_goes_on_within_a_long_history_after_a_crash(own_cairn, minio, proxy):
     bucket = new_bucket(minio, versioned=True)
-    oldest = fill(minio, bucket, "a", "long")["long"]
-    fill(minio, bucket, *["long"] * 9)
+    oldest = put_versions(minio, bucket, "a", "long")["long"]
+    put_versions(minio, bucket, *["long"] * 9)
     migration = copied(Migrate(own_cairn.start()), proxy, bucket)
     with ThreadPoolExecutor() as pool, proxy.hold(lambda request: oldest in request.target) as held:
         with proxy.hold(about("a")):
@@ -286,6 +259,6 @@ def test_verify_goes_on_within_a_long_history_after_a_crash(own_cairn, minio, pr
 
 def test_a_bucket_of_seaweedfs_is_equal(migrate, seaweedfs):
     bucket = new_bucket(seaweedfs, versioned=True)
-    fill(seaweedfs, bucket, "a", "a", "b/c")
+    put_versions(seaweedfs, bucket, "a", "a", "b/c")
     migration = copied(migrate, seaweedfs, bucket, "--acls")
     assert migration.command("verify", "--deep")["proof"]["matching"] == 3

@@ -6,36 +6,20 @@ import pytest
 
 from harness.errors import refused
 from harness.foreign_stores import MC, new_bucket
+from harness.imports import filled
 from harness.lifecycle import keys_of
 from harness.migration import Migrate
 from harness.processes import run
-from harness.remote_route import RemoteRoute, history, write
+from harness.remote_route import history, wait_until_held, with_write_back, write
 from harness.waiting import wait_until
-from migration.test_migrate_job import filled
 
 KEYS = [f"data/{number:03}" for number in range(150)]
-
-
-def with_write_back(migrate, source, bucket, *flags):
-    return migrate.start(source, bucket, "--write-back", *flags), RemoteRoute(migrate.store, bucket, source, bucket)
 
 
 def remove_all(store, place, tmp_path, *flags):
     mc = [MC, "--config-dir", tmp_path / "mc"]
     run([*mc, "alias", "set", "new", store.endpoint, store.access_key, store.secret_key])
     run([*mc, "rm", "-r", "--force", *flags, f"new/{place}"])
-
-
-def wait_until_held(route, changes):
-    """Waits until every change is refused or delivered. Without a brake, the source has then lost its objects."""
-
-    def failures():
-        (status,) = route.store.admin.show("replication", "status", route.bucket)["routes"]
-        listed = route.store.admin.show("replication", "failures", route.bucket)["failures"]
-        held = [one for one in listed if one["reason"] in ("DeleteHeld", "DstLeftOut")]
-        return status["state"] == "in-step" or len(held) == changes == status["lag_versions"]
-
-    wait_until(failures, "the write-back has dealt with all changes")
 
 
 @pytest.mark.parametrize(("versioned", "flags"), [(False, []), (True, []), (True, ["--versions"])])

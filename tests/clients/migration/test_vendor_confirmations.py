@@ -5,11 +5,10 @@ import re
 
 import pytest
 
-from harness.fault_proxy import Answer
+from harness.fault_proxy import Answer, is_completion
 from harness.foreign_stores import new_bucket
 from harness.remote_route import disable_all, replicate, write
-from migration.test_migrate_answers import is_completion
-from migration.test_versioned_tiers import Tier
+from harness.versioned_tier import Tier
 
 
 @pytest.fixture

@@ -7,15 +7,14 @@ import pytest
 import urllib3
 from botocore import UNSIGNED
 
-from conftest import new_bucket_name
-from harness.accounts import Keys, new_account, random_name
+from harness.accounts import Keys, new_account, new_bucket_name, random_name
 from harness.errors import refused
 from harness.identity import allow, deny
 from harness.oss_access import acs, ram, status_of
 from harness.oss_clients import oss_bucket, oss_refused
 from harness.raw_http import send
+from harness.replication import Pair
 from harness.signing import plain
-from test_replication_admission import Pair
 
 S3_GROUP = "http://acs.amazonaws.com/groups/global/AllUsers"
 OSS_GROUP = "urn:cairn:oss:groups/global/AllUsers"

@@ -7,11 +7,11 @@ import oss2
 import pytest
 
 from harness.accounts import new_account
+from harness.bucket_policies import aws, set_policy, statement
 from harness.checksums import md5_base64
 from harness.errors import refused
 from harness.oss_clients import SIGNATURES, crc64, oss_bucket, oss_refused, oss_v2
 from harness.waiting import wait_until
-from test_policy import aws, set_policy, statement
 
 SSE = "x-oss-server-side-encryption"
 

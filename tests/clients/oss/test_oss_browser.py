@@ -7,11 +7,9 @@ from contextlib import closing
 from urllib.parse import urlsplit
 
 import pytest
-import test_oss_callback
-import test_oss_sts
 
-from harness import manual
-from harness.browser import Browser
+from harness import manual, oss_callbacks, oss_sts
+from harness.browser import BYTES, Browser, allow_origin, page_bytes
 from harness.deployment import OSS_DOMAIN
 from harness.identity import Tenant
 from harness.places import CACHE
@@ -20,10 +18,9 @@ from harness.raw_http import send
 from harness.regions import SmallServer
 from harness.signing import plain
 from harness.tiers import objects_in
-from test_browser import BYTES, allow, page_bytes
 
 pytestmark = [pytest.mark.client("chromium"), pytest.mark.xdist_group("ali-oss")]
-app, receiver = test_oss_sts.app, test_oss_callback.receiver
+app, receiver = oss_sts.app, oss_callbacks.receiver
 
 SDK = CACHE / "npm-oss/node_modules/ali-oss/dist/aliyun-oss-sdk.min.js"
 SIZE = 250_000
@@ -85,7 +82,7 @@ def browser(tmp_path_factory):
 @pytest.fixture
 def tenant(server, browser):
     tenant = Tenant(server)
-    allow(tenant.s3, tenant.bucket, browser.origin)
+    allow_origin(tenant.s3, tenant.bucket, browser.origin)
     return tenant
 
 
@@ -93,7 +90,7 @@ def tenant(server, browser):
 def example(server, app, receiver):
     """The script of the manual, with a file and with credentials for the folder `users/ann`."""
     actions, resources = ["PutObject", "GetObject", "ListObjects"], ["*:*:B", "*:*:B/file", "*:*:B/users/ann/*"]
-    credentials = test_oss_sts.assume(app, Policy=test_oss_sts.ram_policy(app, actions, resources))["Credentials"]
+    credentials = oss_sts.assume(app, Policy=oss_sts.ram_policy(app, actions, resources))["Credentials"]
     own = {"oss.example.org:9000": f"{OSS_DOMAIN}:{server.port}", "https://app.example.org": f"http://{receiver.host}"}
     script = manual.block("ali-oss in a browser", language="js", replace={**own, "photos": app.bucket})
     return f"{FILE} const credentials = {json.dumps(credentials)}; {script}"

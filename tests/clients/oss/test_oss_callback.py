@@ -5,12 +5,10 @@ import hashlib
 import io
 import json
 import subprocess
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qsl, unquote
+from contextlib import closing
+from urllib.parse import unquote
 
 import alibabacloud_oss_v2 as sdk2
 import oss2
@@ -18,52 +16,22 @@ import pytest
 import urllib3
 from PIL import Image
 
-from conftest import new_bucket_name
+from harness import oss_callbacks
+from harness.accounts import new_bucket_name
 from harness.forms import document, encoded
 from harness.identity import deny, policy
+from harness.oss_callbacks import ANSWERS, THANKS
 from harness.oss_clients import crc64, oss_bucket, oss_refused, oss_v2
 from harness.oss_forms import form_v1
 from harness.oss_signing import oss_signer
-from harness.processes import free_port
 from harness.raw_http import parse_xml, send
 from harness.regions import SmallServer
 from harness.signing import plain
 from harness.waiting import wait_until
 
 pytestmark = pytest.mark.xdist_group("callback")
-THANKS = b'{"Status": "OK"}'
-ANSWERS = {
-    "/error": (500, THANKS),
-    "/moved": (307, THANKS),
-    "/text": (200, b"OK"),
-    "/large": (200, b'"%s"' % (b"a" * 2_900_000)),
-    "/huge": (200, b'"%s"' % (b"a" * (3 << 20))),
-}
 
-
-class Call(BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.body = self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.calls.append(self)
-        if self.path == "/hang":
-            self.server.closed.wait()
-            return
-        status, body = ANSWERS.get(self.path, (200, THANKS))
-        with suppress(ConnectionError):
-            self.wfile.write(b"HTTP/1.1 %d X\r\nLocation: /\r\nContent-Length: %d\r\n\r\n" % (status, len(body)) + body)
-
-    def form(self):
-        return dict(parse_qsl(self.body.decode(), keep_blank_values=True))
-
-
-@pytest.fixture
-def receiver():
-    with ThreadingHTTPServer(("127.0.0.1", free_port()), Call) as server:
-        server.calls, server.closed, server.host = [], threading.Event(), f"127.0.0.1:{server.server_port}"
-        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
-        yield server
-        server.closed.set()
-        server.shutdown()
+receiver = oss_callbacks.receiver
 
 
 @pytest.fixture(scope="module")

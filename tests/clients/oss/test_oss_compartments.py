@@ -2,9 +2,9 @@
 
 import json
 
+from harness.compartments import move, within
 from harness.identity import allow
 from harness.oss_clients import oss_bucket, oss_refused
-from test_compartments import move, within
 
 
 def test_a_ram_policy_on_a_compartment_decides_in_both_dialects(store, tenant):

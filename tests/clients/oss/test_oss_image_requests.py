@@ -11,17 +11,15 @@ import alibabacloud_oss_v2
 import oss2
 import pytest
 
-from conftest import new_bucket_name
-from harness.accounts import new_account
-from harness.bucket_logs import flush, lines_in
+from harness.accounts import new_account, new_bucket_name
+from harness.bucket_logs import flush, lines_in, logged_in_new_target
 from harness.kept_data import FOLDER, restore
 from harness.oss_clients import SIGNATURES, oss_bucket, oss_refused, oss_v2
 from harness.pictures import b64, logo, opened, saved, scene
 from harness.raw_http import connect, send
 from harness.signing import plain
-from test_bucket_logs import logged_in_new_target
-from test_identity_regions import finish_upgrade
-from test_website import Site, with_website_port
+from harness.upgrades import finish_upgrade
+from harness.websites import Site, with_website_port
 
 own_process = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own process")
 

@@ -9,7 +9,7 @@ import pytest
 from PIL import Image, ImageCms, ImageDraw, ImageFilter, ImageFont, ImageOps
 from PIL.ExifTags import Base as Tag
 
-from conftest import new_bucket_name
+from harness.accounts import new_bucket_name
 from harness.deployment import Server
 from harness.oss_clients import oss_bucket, oss_refused
 from harness.pictures import FORMATS, b64, contact_sheet, logo, on_colour, opened, psnr, saved, scene

@@ -18,7 +18,7 @@ from oss2.models import (
     StorageTransition,
 )
 
-from conftest import new_bucket_name
+from harness.accounts import new_bucket_name
 from harness.errors import refused
 from harness.lifecycle import PAST, keys_of, rule, set_rules, walk
 from harness.oss_clients import oss_bucket, oss_refused, oss_v2

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from conftest import new_bucket_name
+from harness.accounts import new_bucket_name
 from harness.imports import reasons
 from harness.lifecycle import set_versioning
 from harness.migration import Migrate, importing_server

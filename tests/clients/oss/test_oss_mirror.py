@@ -16,18 +16,16 @@ from oss2.models import BucketReferer, BucketWebsite, Condition, Redirect, Repli
 from PIL import Image
 from requests.exceptions import ChunkedEncodingError
 
-from conftest import new_bucket_name
-from harness.accounts import admin_cli
-from harness.bucket_logs import flush, lines_in
+from harness.accounts import admin_cli, new_bucket_name
+from harness.bucket_logs import flush, lines_in, logged_in_new_target
 from harness.errors import refused
+from harness.failover import prepare
 from harness.identity import Tenant, allow, deny
 from harness.lifecycle import set_rules, set_versioning, walk
 from harness.oss_clients import SIGNATURES, crc64, oss_bucket, oss_refused
 from harness.oss_sites import OssSite, SiteServer, WebOrigin, rule
 from harness.tiers import counter, wait_until_disks_are_empty
 from harness.waiting import wait_until
-from test_bucket_logs import logged_in_new_target
-from test_failover import prepare
 
 pytestmark = pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes")
 

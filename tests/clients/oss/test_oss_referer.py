@@ -8,8 +8,7 @@ import pytest
 import requests
 from oss2.models import BucketReferer, BucketWebsite
 
-from conftest import new_bucket_name
-from harness.accounts import new_account
+from harness.accounts import new_account, new_bucket_name
 from harness.deployment import DOMAIN
 from harness.kept_data import FOLDER, restore
 from harness.oss_clients import SIGNATURES, oss_bucket, oss_refused

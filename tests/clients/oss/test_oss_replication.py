@@ -6,8 +6,8 @@ from email.utils import parsedate_to_datetime
 import pytest
 from oss2.models import BucketCreateConfig, ReplicationRule
 
-from conftest import new_bucket_name, remove_bucket
-from harness.accounts import new_account
+from conftest import remove_bucket
+from harness.accounts import new_account, new_bucket_name
 from harness.errors import refused
 from harness.lifecycle import entries_of, keys_of, set_versioning
 from harness.oss_clients import oss_bucket, oss_refused

@@ -15,8 +15,8 @@ from oss2.models import (
     TaggingRule,
 )
 
-from conftest import new_bucket_name, remove_bucket
-from harness.accounts import new_account
+from conftest import remove_bucket
+from harness.accounts import new_account, new_bucket_name
 from harness.bucket_logs import FIELD, JOURNAL, allow_logs, call, flush, set_logging, text_in
 from harness.errors import refused
 from harness.lifecycle import keys_of

@@ -11,42 +11,21 @@ import pytest
 import urllib3
 from aliyunsdkcore.acs_exception.exceptions import ServerException
 from aliyunsdkcore.auth.composer.rpc_signature_composer import get_signed_url
-from aliyunsdkcore.auth.credentials import AccessKeyCredential, StsTokenCredential
-from aliyunsdkcore.client import AcsClient
-from aliyunsdksts.request.v20150401.AssumeRoleRequest import AssumeRoleRequest
 
+from harness import oss_sts
 from harness.accounts import Keys, random_name
-from harness.identity import Temporary, allow, code_of, minio_admin, temporary, trusting
+from harness.identity import Temporary, code_of, minio_admin, temporary, trusting
 from harness.oss_clients import SIGNATURES, oss_bucket, oss_refused, oss_service
+from harness.oss_sts import assume, ram_policy
 from harness.raw_http import send
 from harness.signing import now, plain, sha256_hex
 from harness.waiting import wait_until
 
+app = oss_sts.app
+
 READ = ["GetObject", "ListObjects"]
 READ_WRITE = [*READ, "PutObject", "DeleteObject", "ListParts", "AbortMultiPartUpload"]
 FORM = [("Content-Type", "application/x-www-form-urlencoded")]
-
-
-@pytest.fixture
-def app(tenant):
-    """A tenant with a role that may do everything in S3, and with the keys of a user who may assume it."""
-    tenant.role("AppRole", allow(["s3:*", "sts:AssumeRole"]), Path="/apps/")
-    tenant.keys = tenant.user("server", allow("sts:AssumeRole"))
-    tenant.call = {"RoleArn": f"acs:ram::{tenant.account.account_id}:role/approle", "RoleSessionName": "phone"}
-    return tenant
-
-
-def assume(app, by=None, method="POST", **parameters):
-    by, request = by or app.keys, AssumeRoleRequest()
-    request.set_endpoint(app.store.address[0])
-    request.set_protocol_type("http")
-    request.set_method(method)
-    for name, value in (app.call | parameters).items():
-        request.add_query_param(name, value)
-    pair = (by.access_key, by.secret_key)
-    credential = StsTokenCredential(*pair, by.token) if isinstance(by, Temporary) else AccessKeyCredential(*pair)
-    client = AcsClient(region_id=app.store.region, port=app.store.address[1], credential=credential)
-    return json.loads(client.do_action_with_exception(request))
 
 
 def keys_in(answer):
@@ -55,11 +34,6 @@ def keys_in(answer):
 
 def bucket_for(app, keys, signature="v4"):
     return oss_bucket(app.store, app.bucket, keys, signature, keys.token)
-
-
-def ram_policy(app, actions, resources):
-    names = [f"acs:oss:{resource}".replace("B", app.bucket) for resource in resources]
-    return json.dumps({"Version": "1", "Statement": [allow([f"oss:{action}" for action in actions], names)]})
 
 
 def verdict(call, *arguments):

@@ -9,13 +9,13 @@ import pytest
 from PIL import Image
 
 from harness.accounts import new_account
+from harness.bucket_policies import aws, set_policy, statement
 from harness.errors import refused
 from harness.kept_data import FOLDER, restore
 from harness.oss_clients import SIGNATURES, crc64, oss_bucket, oss_refused, oss_v2
 from harness.queries import select
 from harness.waiting import wait_until
-from test_policy import aws, set_policy, statement
-from test_website import Site, with_website_port
+from harness.websites import Site, with_website_port
 
 BODY = b"a,b\n" * 50_000
 TARGET = "dir/ü +%?.csv"

@@ -7,8 +7,7 @@ import alibabacloud_oss_v2 as v2
 import pytest
 from oss2.models import BucketWebsite
 
-from conftest import new_bucket_name
-from harness.accounts import admin_cli
+from harness.accounts import admin_cli, new_bucket_name
 from harness.deployment import DOMAIN
 from harness.errors import refused
 from harness.oss_clients import oss_refused
