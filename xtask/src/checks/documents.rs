@@ -1,4 +1,5 @@
-//! Checks the Markdown documents: their links, widths and sizes, the index, and the pages that other files name.
+//! Checks the Markdown documents: their links, widths and sizes, the index, the paths that they name, and the pages
+//! that other files name.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -50,6 +51,8 @@ fn faults_in(checkout: &Path) -> Result<Vec<String>> {
             named_pages(&text).filter_map(|page| link_fault(&checkout.join("README.md"), page)).collect();
         if is_page(&file) {
             faults.extend(page_faults(&file, &text));
+            let missing = named_paths(&text).filter(|path| !checkout.join(path).exists());
+            faults.extend(missing.map(|path| format!("there is no file or folder {path}")));
             if name.starts_with("docs") && !indexed.contains(&file.canonicalize()?) {
                 faults.push(format!("the page is not within {LINKS_FROM_INDEX_MAX} links of {INDEX}"));
             }
@@ -129,6 +132,18 @@ fn named_pages(text: &str) -> impl Iterator<Item = &str> {
     let words = text.lines().filter(|line| line.contains("docs/")).flat_map(move |line| line.split(is_separator));
     let paths = words.filter_map(|word| word.split(':').next()).map(|path| path.trim_matches(['.', '/', '#']));
     paths.filter(|path| path.starts_with("docs/") && path.contains(".md"))
+}
+
+/// Returns each path below one of [`FOLDERS`] with which a piece of inline code begins. Of a pattern such as
+/// `src/data/*.rs`, returns the folder.
+fn named_paths(text: &str) -> impl Iterator<Item = &str> {
+    let code = lines_outside_code(text).flat_map(|(_, line)| line.split('`').skip(1).step_by(2));
+    let words = code.filter_map(|piece| piece.split([' ', ':', '#']).next());
+    let paths = words.filter(|word| word.split_once('/').is_some_and(|(first, _)| FOLDERS.contains(&first)));
+    paths.map(|path| match path.split_once(['*', '{']) {
+        Some((start, _)) => start.rsplit_once('/').map_or(start, |(folder, _)| folder),
+        None => path,
+    })
 }
 
 /// Returns the anchors that GitHub gives to the headings of a page. The second heading "Limits" gets `limits-1`.
@@ -245,6 +260,16 @@ mod tests {
                 "deploy/alerts.yml: there is no heading for docs/README.md#gone",
                 "src/a/lib.rs: there is no file for docs/gone.md"
             ]
+        );
+    }
+
+    #[test]
+    fn a_missing_path_in_a_page_is_a_fault() {
+        let page = "`src/a/lib.rs:5` `src/a/test_*.py` `photos/a.jpg` `kubectl logs deploy/a` src/b `src/gone/*.rs`\n\
+                    | `src/a/gone.rs` |";
+        assert_eq!(
+            faults_of(&[("page.md", page), ("src/a/lib.rs", "")]),
+            ["page.md: there is no file or folder src/gone", "page.md: there is no file or folder src/a/gone.rs"]
         );
     }
 

@@ -1,100 +1,56 @@
-//! Checks the layers of docs/internals/layers.md: a crate may depend only on crates of lower layers.
+//! Checks the layers of src/README.md: a crate may use only the crates of its own folder and of the folders below it.
+//! That also holds for the dependencies of tests and build scripts.
 //!
-//! Layer 0 has stricter rules. The only workspace crate that its crates can use is `cairn-types`. They must not use a
-//! library for async, I/O, clocks or randomness. The layer order also applies to dependencies of tests and build
-//! scripts.
+//! The pure crates have stricter rules. The only workspace crate that they can use is `cairn-types`. They must not use
+//! a library for async, I/O, clocks or randomness.
 
-use anyhow::Result;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 use super::verdict;
 use crate::places::Places;
 
+/// The folders that hold crates, from the top layer to the lowest.
+const LAYERS: &[&str] = &[
+    "xtask",
+    "tests",
+    "cmd",
+    "src/run",
+    "src/operate",
+    "src/gateway",
+    "src/features",
+    "src/model",
+    "src/transfer",
+    "src/data",
+    "src/meta",
+    "src/protocol",
+    "src/base",
+];
+
+/// The simulated cluster in `tests/cluster`. The tests of any crate may use it.
+const TEST_CLUSTER: &str = "cairn-test-cluster";
+
 const TYPES: &str = "cairn-types";
 
-/// Every crate of the workspace with its layer. A crate that is missing here is an error.
-const LAYERS: &[(&str, u8)] = &[
-    (TYPES, 0),
-    ("cairn-erasure", 0),
-    ("cairn-placement", 0),
-    ("cairn-catalog", 0),
-    ("cairn-policy", 0),
-    ("cairn-s3", 0),
-    ("cairn-encryption", 0),
-    ("cairn-md5", 0),
-    ("cairn-select", 0),
-    ("cairn-images", 0),
-    ("cairn-boxed", 0),
-    ("cairn-allocator", 1),
-    ("cairn-runtime", 1),
-    ("cairn-journal", 2),
-    ("cairn-fragments", 2),
-    ("cairn-tls", 2),
-    ("cairn-rpc", 2),
-    ("cairn-text", 2),
-    ("cairn-http-server", 3),
-    ("cairn-metadata", 3),
-    ("cairn-jobs", 3),
-    ("cairn-storage", 3),
-    ("cairn-test-cluster", 3),
-    ("cairn-http-client", 3),
-    ("cairn-objects", 4),
-    ("cairn-repair", 4),
-    ("cairn-s3-client", 4),
-    ("cairn-targets", 4),
-    ("cairn-remotes", 4),
-    ("cairn-replication", 5),
-    ("cairn-tiers", 5),
-    ("cairn-bench", 5),
-    ("cairn-sources", 5),
-    ("cairn-model", 6),
-    ("cairn-bucket-logs", 7),
-    ("cairn-events", 7),
-    ("cairn-iam", 7),
-    ("cairn-gateway", 7),
-    ("cairn-admin", 7),
-    ("cairn-regions", 7),
-    ("cairn-directories", 7),
-    ("cairn-inventory", 7),
-    ("cairn-imports", 7),
-    ("cairn-lifecycle", 8),
-    ("cairn-telemetry", 8),
-    ("cairn-migration", 8),
-    ("cairn-config", 9),
-    ("cairn-admin-listener", 10),
-    ("cairn-console", 10),
-    ("cairn-node", 11),
-    ("cairn-process", 12),
-    ("cairn-cluster", 13),
-    ("cairn-dropin", 13),
-    ("cairn-kubernetes", 14),
-    ("cairn", 15),
-    // The top layer: these crates can use all lower layers, and must not be used by any crate.
-    ("cairn-tests", 16),
-    ("xtask", 16),
+/// The crates that are functions over values.
+const PURE: &[&str] = &[
+    TYPES,
+    "cairn-boxed",
+    "cairn-catalog",
+    "cairn-encryption",
+    "cairn-erasure",
+    "cairn-images",
+    "cairn-md5",
+    "cairn-placement",
+    "cairn-policy",
+    "cairn-s3",
+    "cairn-select",
 ];
 
-/// Allowed dependencies within one layer. `cairn-fragments` stores its segments as journal files. `cairn-rpc` makes its
-/// connections with TLS. The test cluster starts metadata and storage nodes. Jobs keep their rows in the metadata,
-/// and are tested on the test cluster. The S3 port and the admin port are two doors to `cairn-iam`. The console is a
-/// second door to the admin API.
-const SIDEWAYS: &[(&str, &str)] = &[
-    ("cairn-admin", "cairn-iam"),
-    ("cairn-console", "cairn-admin-listener"),
-    ("cairn-fragments", "cairn-journal"),
-    ("cairn-gateway", "cairn-bucket-logs"),
-    ("cairn-gateway", "cairn-events"),
-    ("cairn-gateway", "cairn-iam"),
-    ("cairn-gateway", "cairn-imports"),
-    ("cairn-jobs", "cairn-metadata"),
-    ("cairn-jobs", "cairn-test-cluster"),
-    ("cairn-rpc", "cairn-tls"),
-    ("cairn-test-cluster", "cairn-metadata"),
-    ("cairn-test-cluster", "cairn-storage"),
-];
-
-/// Libraries that layer 0 may not use, because they bring async, I/O, a clock or randomness.
-const NOT_IN_LAYER_0: &[&str] = &[
+/// Libraries that a pure crate may not use, because they bring async, I/O, a clock or randomness.
+const IMPURE_LIBRARIES: &[&str] = &[
     "async-trait",
     "axum",
     "fastrand",
@@ -115,117 +71,167 @@ const NOT_IN_LAYER_0: &[&str] = &[
     "uuid",
 ];
 
-/// A dependency of one crate on another.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Arrow {
-    from: String,
-    to: String,
-    /// Whether only the tests of `from` need `to`.
-    in_tests: bool,
+/// A crate of the workspace.
+struct Crate {
+    name: String,
+    /// Relative to the checkout.
+    folder: PathBuf,
+    dependencies: Vec<Dependency>,
+}
+
+struct Dependency {
+    name: String,
+    is_only_for_tests: bool,
+}
+
+impl Crate {
+    fn of(package: &Package, checkout: &Path) -> Result<Self> {
+        let manifest = package.manifest_path.as_std_path();
+        let folder = manifest.parent().and_then(|folder| folder.strip_prefix(checkout).ok());
+        let folder = folder.with_context(|| format!("{} is outside the checkout", manifest.display()))?;
+        let dependencies = package.dependencies.iter().map(|dependency| Dependency {
+            name: dependency.name.clone(),
+            is_only_for_tests: dependency.kind == DependencyKind::Development,
+        });
+        Ok(Self { name: package.name.to_string(), folder: folder.to_owned(), dependencies: dependencies.collect() })
+    }
+
+    /// Returns the index of the crate's layer in [`LAYERS`].
+    fn depth(&self) -> Option<usize> {
+        LAYERS.iter().position(|layer| self.folder.starts_with(layer))
+    }
 }
 
 pub(crate) fn check(places: &Places) -> Result<()> {
     let metadata = MetadataCommand::new().current_dir(&places.checkout).no_deps().exec()?;
-    let packages = metadata.workspace_packages();
-    let names: Vec<&str> = packages.iter().map(|package| package.name.as_str()).collect();
-    let arrows: Vec<Arrow> = packages.iter().copied().flat_map(arrows_of).collect();
-    verdict(&faults(&names, &arrows))
+    let checkout = metadata.workspace_root.as_std_path();
+    let crates = metadata.workspace_packages().into_iter().map(|package| Crate::of(package, checkout));
+    verdict(&faults(&crates.collect::<Result<Vec<_>>>()?))
 }
 
-fn arrows_of(package: &Package) -> impl Iterator<Item = Arrow> {
-    package.dependencies.iter().map(|dependency| Arrow {
-        from: package.name.to_string(),
-        to: dependency.name.clone(),
-        in_tests: dependency.kind == DependencyKind::Development,
-    })
-}
-
-/// Returns one message for each violation of the layer rules.
-fn faults(crates: &[&str], arrows: &[Arrow]) -> Vec<String> {
-    let unlisted = crates.iter().filter(|name| layer(name).is_none());
-    let unlisted = unlisted.map(|name| format!("{name} is in no layer: list it in xtask/src/checks/layers.rs"));
-    unlisted.chain(arrows.iter().filter_map(fault)).collect()
-}
-
-fn fault(arrow: &Arrow) -> Option<String> {
-    let Arrow { from, to, in_tests } = arrow;
-    let above = layer(from)?;
-    let Some(below) = layer(to) else {
-        let is_banned = above == 0 && !in_tests && NOT_IN_LAYER_0.contains(&to.as_str());
-        return is_banned
-            .then(|| format!("{from} may not use {to}: layer 0 has no async, no I/O, no clock, no randomness"));
-    };
-    let to_types = above == 0 && to == TYPES && from != TYPES;
-    let is_named = SIDEWAYS.contains(&(from.as_str(), to.as_str()));
-    if below < above || to_types || is_named {
-        return None;
+/// Returns one message for each violation of the rules.
+fn faults(crates: &[Crate]) -> Vec<String> {
+    let mut faults = Vec::new();
+    for user in crates {
+        if user.depth().is_none() {
+            faults.push(format!("{} is in no layer: move it into a folder of src/README.md", user.folder.display()));
+        }
+        for dependency in &user.dependencies {
+            faults.extend(match crates.iter().find(|used| used.name == dependency.name) {
+                Some(used) if used.name == TEST_CLUSTER && dependency.is_only_for_tests => None,
+                Some(used) => fault_of_arrow(user, used),
+                None => fault_of_library(user, dependency),
+            });
+        }
     }
-    let direction = if below == above { "sideways" } else { "up" };
-    Some(format!("{from} (layer {above}) -> {to} (layer {below}) points {direction}: only lower layers may be used"))
+    faults
 }
 
-fn layer(name: &str) -> Option<u8> {
-    LAYERS.iter().find(|(listed, _)| *listed == name).map(|(_, layer)| *layer)
+fn fault_of_arrow(user: &Crate, used: &Crate) -> Option<String> {
+    let arrow = format!("{} -> {}", user.folder.display(), used.folder.display());
+    if used.depth()? < user.depth()? {
+        return Some(format!("{arrow} points up: a crate may use only its own folder and those below (src/README.md)"));
+    }
+    let is_impure = PURE.contains(&user.name.as_str()) && used.name != TYPES;
+    is_impure.then(|| format!("{arrow}: a pure crate may use no crate of the workspace except {TYPES}"))
+}
+
+fn fault_of_library(user: &Crate, library: &Dependency) -> Option<String> {
+    let is_impure = IMPURE_LIBRARIES.contains(&library.name.as_str()) && !library.is_only_for_tests;
+    (is_impure && PURE.contains(&user.name.as_str())).then(|| {
+        format!("{} may not use {}: a pure crate has no async, I/O, clock or randomness", user.name, library.name)
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn arrow(from: &str, to: &str) -> Arrow {
-        Arrow { from: from.to_owned(), to: to.to_owned(), in_tests: false }
+    /// Returns the crate in a folder such as `src/data/storage`, whose name is then `cairn-storage`.
+    fn in_folder(folder: &str) -> Crate {
+        let name = match folder {
+            "tests/cluster" => TEST_CLUSTER.to_owned(),
+            _ => format!("cairn-{}", folder.rsplit('/').next().unwrap()),
+        };
+        Crate { name, folder: folder.into(), dependencies: Vec::new() }
     }
 
-    fn faults_of(arrows: &[Arrow]) -> Vec<String> {
-        faults(&[], arrows)
+    impl Crate {
+        /// Returns the faults if the crate uses `used`: the folder of another crate, or the name of a library.
+        fn using(self, used: &str) -> Vec<String> {
+            self.faults_with(used, false)
+        }
+
+        fn using_in_tests(self, used: &str) -> Vec<String> {
+            self.faults_with(used, true)
+        }
+
+        fn faults_with(mut self, used: &str, is_only_for_tests: bool) -> Vec<String> {
+            let other = used.contains('/').then(|| in_folder(used));
+            let name = other.as_ref().map_or(used, |other| &other.name).to_owned();
+            self.dependencies.push(Dependency { name, is_only_for_tests });
+            faults(&Vec::from_iter(other.into_iter().chain([self])))
+        }
     }
 
     #[test]
     fn an_arrow_that_points_up_fails_the_check() {
-        let found = faults_of(&[arrow("cairn-storage", "cairn-objects")]);
         assert_eq!(
-            found,
-            ["cairn-storage (layer 3) -> cairn-objects (layer 4) points up: only lower layers may be used"]
+            in_folder("src/meta/metadata").using("src/data/storage"),
+            ["src/meta/metadata -> src/data/storage points up: \
+              a crate may use only its own folder and those below (src/README.md)"]
         );
     }
 
     #[test]
-    fn an_arrow_that_points_sideways_fails_the_check() {
-        let found = faults_of(&[arrow("cairn-metadata", "cairn-storage")]);
-        assert_eq!(
-            found,
-            ["cairn-metadata (layer 3) -> cairn-storage (layer 3) points sideways: only lower layers may be used"]
-        );
+    fn an_arrow_may_point_down_or_stay_in_its_folder() {
+        assert!(in_folder("src/data/storage").using("src/base/rpc").is_empty());
+        assert!(in_folder("src/data/objects").using("src/data/storage").is_empty());
     }
 
     #[test]
-    fn an_exception_within_a_layer_applies_in_one_direction_only() {
-        assert!(faults_of(&[arrow("cairn-fragments", "cairn-journal")]).is_empty());
-        assert_eq!(faults_of(&[arrow("cairn-journal", "cairn-fragments")]).len(), 1);
+    fn the_folder_decides_the_layer_and_not_the_name() {
+        assert!(in_folder("src/run/storage").using("src/gateway").is_empty());
+        assert_eq!(in_folder("src/data/storage").using("src/gateway").len(), 1);
     }
 
     #[test]
-    fn layer_0_may_use_no_workspace_crate_except_types() {
-        assert!(faults_of(&[arrow("cairn-catalog", "cairn-types")]).is_empty());
-        assert_eq!(faults_of(&[arrow("cairn-catalog", "cairn-placement")]).len(), 1);
-        assert_eq!(faults_of(&[arrow("cairn-types", "cairn-types")]).len(), 1);
+    fn the_test_cluster_may_be_used_only_by_tests() {
+        assert!(in_folder("src/meta/jobs").using_in_tests("tests/cluster").is_empty());
+        assert_eq!(in_folder("src/run/node").using("tests/cluster").len(), 1);
     }
 
     #[test]
-    fn layer_0_may_use_tokio_only_in_tests() {
-        assert_eq!(faults_of(&[arrow("cairn-s3", "tokio")]).len(), 1);
-        assert!(faults_of(&[arrow("cairn-runtime", "tokio")]).is_empty());
-        assert!(faults_of(&[Arrow { in_tests: true, ..arrow("cairn-s3", "tokio") }]).is_empty());
+    fn a_pure_crate_may_use_no_workspace_crate_except_types() {
+        assert!(in_folder("src/meta/catalog").using("src/base/types").is_empty());
+        assert_eq!(in_folder("src/meta/catalog").using("src/meta/placement").len(), 1);
+        assert_eq!(in_folder("src/meta/catalog").using("src/base/runtime").len(), 1);
+    }
+
+    #[test]
+    fn a_pure_crate_may_use_tokio_only_in_tests() {
+        assert_eq!(in_folder("src/protocol/s3").using("tokio").len(), 1);
+        assert!(in_folder("src/base/runtime").using("tokio").is_empty());
+        assert!(in_folder("src/protocol/s3").using_in_tests("tokio").is_empty());
     }
 
     #[test]
     fn a_test_dependency_that_points_up_fails_the_check() {
-        assert_eq!(faults_of(&[Arrow { in_tests: true, ..arrow("cairn-runtime", "cairn-journal") }]).len(), 1);
+        assert_eq!(in_folder("src/base/runtime").using_in_tests("src/data/storage").len(), 1);
     }
 
     #[test]
     fn a_crate_in_no_layer_fails_the_check() {
-        assert_eq!(faults(&["cairn-util"], &[]).len(), 1);
+        assert_eq!(faults(&[in_folder("src/util")]).len(), 1);
+        assert_eq!(faults(&[in_folder("src/basement/util")]).len(), 1);
+    }
+
+    #[test]
+    fn the_table_in_the_readme_has_these_folders_in_this_order() {
+        let page = std::fs::read_to_string(Places::find().unwrap().checkout.join("src/README.md")).unwrap();
+        let rows = page.lines().filter_map(|line| line.strip_prefix("| [`")?.split_once("/`]"));
+        let folders = LAYERS.iter().filter_map(|layer| layer.strip_prefix("src/"));
+        assert_eq!(Vec::from_iter(rows.map(|(folder, _)| folder)), Vec::from_iter(folders));
     }
 
     #[test]
