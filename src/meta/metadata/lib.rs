@@ -36,6 +36,7 @@ pub mod quota;
 mod raft;
 pub mod rates;
 mod root;
+mod root_documents;
 mod rounds;
 mod service;
 mod session;
@@ -64,6 +65,7 @@ pub use root::{
     HealthBoard, MetadataCopies, ReceivedReport, Reports, ShapeFacts, ShapeReader, ShardShape, VoterCount, VoterLack,
     members_for_disks, room_for_member, wanted_shape,
 };
+pub use root_documents::RootDocuments;
 pub use service::{
     Answered, ChangeMembersCall, DigestAt, Directory, DiskHealth, DiskReport, DomainNeeded, EndangeredBlobs,
     ExportAnswer, ExportCall, ExportStep, FillReport, Health, HelloAnswer, HelloCall, HostCall, JoinClusterAnswer,

@@ -8,18 +8,17 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::ListIdentityDocuments;
+use cairn_catalog::command::VersionCheck;
 use cairn_encryption::{KeyRing, UnwrapError};
-use cairn_runtime::{Entropy, boxed, files};
+use cairn_metadata::RootDocuments;
+use cairn_runtime::{Context, Entropy, boxed, files};
 use md5::{Digest, Md5};
 use rsa::pkcs8::{DecodePrivateKey, EncodePrivateKey, EncodePublicKey, LineEnding};
 use rsa::rand_core::{TryCryptoRng, TryRng};
 use rsa::{Pkcs1v15Sign, PrivateKey};
 use tokio::sync::{OnceCell, Semaphore};
 
-use super::KeyError;
-use super::root_documents::RootDocuments;
+use super::{KeyError, deadline};
 use crate::Model;
 use crate::limits::{CALLBACK_KEY_BITS, CALLBACK_KEY_THREADS_MAX, KEYS_LISTED};
 
@@ -27,9 +26,9 @@ use crate::limits::{CALLBACK_KEY_BITS, CALLBACK_KEY_THREADS_MAX, KEYS_LISTED};
 const KIND: &str = "callback-key";
 
 pub struct CallbackKey {
+    context: Context,
     documents: RootDocuments,
     wrapping: KeyRing,
-    entropy: Entropy,
     threads: Arc<Semaphore>,
     key: OnceCell<Arc<PrivateKey>>,
 }
@@ -47,9 +46,9 @@ pub enum CallbackKeyError {
 impl CallbackKey {
     pub fn new(model: &Model) -> Self {
         Self {
-            documents: RootDocuments::new(model.context().clone(), model.objects().session().clone()),
+            context: model.context().clone(),
+            documents: RootDocuments::new(model.objects().session().clone(), KIND),
             wrapping: model.cluster_key().wrapping("callbacks"),
-            entropy: model.context().entropy.clone(),
             threads: Arc::new(Semaphore::new(CALLBACK_KEY_THREADS_MAX)),
             key: OnceCell::new(),
         }
@@ -88,23 +87,17 @@ impl CallbackKey {
 
     /// Returns the stored keys. The last one is in use, and the others were lost with a cluster key.
     async fn read(&self) -> Result<Vec<Bytes>, KeyError> {
-        let (account, kind) = (self.documents.root().await?, KIND.to_owned());
-        let query = ListIdentityDocuments { account, kind, max: KEYS_LISTED, ..ListIdentityDocuments::default() };
-        Ok(self.documents.ask(query).await?.entries.into_iter().map(|(_, row)| row.document).collect())
+        let page = self.documents.page("", KEYS_LISTED, deadline(&self.context)).await.map_err(KeyError::Catalog)?;
+        Ok(page.entries.into_iter().map(|(_, row)| row.document).collect())
     }
 
     /// Stores a new key behind `lost` others, unless another gateway is faster. Returns the stored key in both cases.
     async fn create(&self, lost: usize) -> Result<Bytes, CallbackKeyError> {
         let key = self.compute(|random| PrivateKey::new(random, CALLBACK_KEY_BITS).ok()?.to_pkcs8_der().ok()).await?;
-        let command = PutIdentityDocument {
-            account: self.documents.root().await?,
-            kind: KIND.to_owned(),
-            name: if lost == 0 { KIND.to_owned() } else { format!("{KIND}-{lost:04}") },
-            check: VersionCheck::Absent,
-            document: Some(self.wrapping.wrap(&[KIND.as_bytes()], self.entropy.bytes(), key.as_bytes())),
-            ..PutIdentityDocument::default()
-        };
-        let failure = self.documents.put(command).await.err();
+        let name = if lost == 0 { KIND.to_owned() } else { format!("{KIND}-{lost:04}") };
+        let wrapped = self.wrapping.wrap(&[KIND.as_bytes()], self.context.entropy.bytes(), key.as_bytes());
+        let put = self.documents.put(&name, VersionCheck::Absent, Some(wrapped), deadline(&self.context)).await;
+        let failure = put.err().map(KeyError::Catalog);
         let stored = self.read().await?.into_iter().nth(lost);
         stored.ok_or_else(|| failure.map_or(CallbackKeyError::Unusable, CallbackKeyError::Catalog))
     }
@@ -115,7 +108,7 @@ impl CallbackKey {
         work: impl FnOnce(&mut Random) -> Option<T> + Send + 'static,
     ) -> Result<T, CallbackKeyError> {
         let turn = Arc::clone(&self.threads).acquire_owned().await.expect("the semaphore is never closed");
-        let mut random = Random(self.entropy.clone());
+        let mut random = Random(self.context.entropy.clone());
         // The thread holds the turn, because the work goes on if the client leaves.
         let finished = files::blocking(async move { (work(&mut random), turn) }).await;
         finished.ok().and_then(|(result, _)| result).ok_or(CallbackKeyError::Unusable)

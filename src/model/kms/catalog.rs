@@ -4,21 +4,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::{FindIdentityDocument, ListIdentityDocuments};
+use cairn_catalog::command::VersionCheck;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, KMS_KEY_KIND, KmsKey, KmsKeyState, KmsKeyVersion, Row, TransitKey};
 use cairn_encryption::{KeyRing, UnwrapError, WrappingKey};
 use cairn_jobs::{InDoubt, Inquiry, Job, JobError, Pass, Plan, Problem, ProblemSource, RunsOn};
-use cairn_metadata::{DeletionPermit, MetadataError, WriterSession};
+use cairn_metadata::{DeletionPermit, MetadataClient, MetadataError, RootDocuments, WriterSession};
 use cairn_runtime::{Context, boxed};
 use cairn_types::{AccountId, UnixMillis};
 use futures::future::try_join_all;
 use zeroize::Zeroizing;
 
-use super::root_documents::RootDocuments;
 use super::transit::Unwrapped;
-use super::{KeyError, KeyId, KeySettings, TransitError, TransitServices};
+use super::{KeyError, KeyId, KeySettings, TransitError, TransitServices, deadline};
 use crate::cluster_key::ClusterKey;
 use crate::limits::{
     KEY_DELETION_OVERDUE_AFTER, KEY_DELETION_PAUSE, KEY_SHARES_MAX, KEY_VERSIONS_MAX, KEYS_LISTED, TRANSIT_CALLS_MAX,
@@ -30,7 +28,8 @@ pub const ROOT_ACCOUNT: &str = "root";
 /// Creates, changes and finds keys.
 pub struct KeyCatalog {
     context: Context,
-    documents: Arc<RootDocuments>,
+    metadata: MetadataClient,
+    documents: RootDocuments,
     /// Encrypts the material of keys.
     wrapping: KeyRing,
     services: TransitServices,
@@ -52,9 +51,10 @@ pub struct KeyPage {
 
 impl KeyCatalog {
     pub(crate) fn new(context: Context, session: WriterSession, cluster_key: &ClusterKey) -> Self {
-        let documents = Arc::new(RootDocuments::new(context.clone(), session));
-        let services = TransitServices::new(context.clone(), Arc::clone(&documents), cluster_key.wrapping("kms"));
-        Self { context, documents, wrapping: cluster_key.wrapping("kms"), services }
+        let metadata = session.client().clone();
+        let documents = RootDocuments::new(session.clone(), KMS_KEY_KIND);
+        let services = TransitServices::new(context.clone(), session, cluster_key.wrapping("kms"));
+        Self { context, metadata, documents, wrapping: cluster_key.wrapping("kms"), services }
     }
 
     /// Returns the outside key services.
@@ -122,15 +122,7 @@ impl KeyCatalog {
     /// Lists the keys of all accounts, starting after the document name `after`. Includes keys that are due for
     /// deletion.
     async fn list_all(&self, after: &str, max: u32) -> Result<KeyPage, KeyError> {
-        let account = self.documents.root().await?;
-        let query = ListIdentityDocuments {
-            account,
-            kind: KMS_KEY_KIND.to_owned(),
-            after: after.to_owned(),
-            max,
-            ..ListIdentityDocuments::default()
-        };
-        let page = self.documents.ask(query).await?;
+        let page = self.documents.page(after, max, deadline(&self.context)).await.map_err(KeyError::Catalog)?;
         let found = |(name, row): (String, IdentityDocumentRow)| {
             let id = KeyId::of_document(&name).ok_or_else(|| KeyError::Row(name.clone()))?;
             found_key(id, row)
@@ -296,7 +288,9 @@ impl KeyCatalog {
     /// if its row is still stored. It goes by the trusted time, so the deletion can be cancelled after a clock's jump.
     async fn is_due(&self, key: &KmsKey) -> Result<bool, KeyError> {
         match key.delete_at {
-            Some(at) if at <= self.context.clock.wall() => Ok(at <= self.documents.trusted_now().await?),
+            Some(at) if at <= self.context.clock.wall() => {
+                Ok(at <= self.metadata.trusted_now(deadline(&self.context)).await.map_err(KeyError::Catalog)?)
+            }
             _ => Ok(false),
         }
     }
@@ -309,15 +303,8 @@ impl KeyCatalog {
     }
 
     async fn read(&self, id: &KeyId) -> Result<FoundKey, KeyError> {
-        let account = self.documents.root().await?;
-        let query = FindIdentityDocument {
-            account,
-            kind: KMS_KEY_KIND.to_owned(),
-            name: id.document_name(),
-            ..FindIdentityDocument::default()
-        };
-        let row = self.documents.ask(query).await.map_err(|error| named(error, id))?;
-        found_key(id.clone(), *row)
+        let row = self.documents.get(&id.document_name(), deadline(&self.context)).await.map_err(KeyError::Catalog)?;
+        found_key(id.clone(), row.ok_or_else(|| KeyError::NotFound(id.to_string()))?)
     }
 
     /// Asks the key's service, and decrypts the material of one version of a transit key.
@@ -400,15 +387,9 @@ impl KeyCatalog {
     }
 
     async fn put(&self, id: &KeyId, check: VersionCheck, key: Option<&KmsKey>) -> Result<(), KeyError> {
-        let command = PutIdentityDocument {
-            account: self.documents.root().await?,
-            kind: KMS_KEY_KIND.to_owned(),
-            name: id.document_name(),
-            check,
-            document: key.map(Row::to_value),
-            ..PutIdentityDocument::default()
-        };
-        self.documents.put(command).await
+        let document = key.map(Row::to_value);
+        let put = self.documents.put(&id.document_name(), check, document, deadline(&self.context)).await;
+        put.map(drop).map_err(KeyError::Catalog)
     }
 }
 
@@ -491,7 +472,7 @@ async fn delete_once(catalog: &KeyCatalog, pass: &Pass) -> Result<(), JobError> 
     let mut after = String::new();
     loop {
         let page = catalog.list_all(&after, KEYS_LISTED).await?;
-        let permit = catalog.documents.permit_deletion().await?;
+        let permit = catalog.metadata.permit_deletion(deadline(&catalog.context)).await?;
         for found in page.keys.iter().filter(|found| found.key.delete_at.is_some_and(|at| at <= permit.now())) {
             if catalog.delete_due(&permit, found).await? {
                 tracing::info!(key = %found.id, "a KMS key was deleted as scheduled");

@@ -16,10 +16,11 @@ mod built_in;
 mod callback_key;
 mod catalog;
 mod key_name;
-mod root_documents;
 mod service;
 mod settings;
 mod transit;
+
+use cairn_runtime::{Context, Instant};
 
 pub(crate) use built_in::BuiltInKeys;
 pub use callback_key::{CallbackKey, CallbackKeyError};
@@ -31,3 +32,7 @@ pub(crate) use service::{KeyService, WrappedKey};
 pub use settings::KeySettings;
 pub(crate) use transit::ServiceCheckJob;
 pub use transit::{FoundService, ServiceProbe, TokenLifetime, TransitError, TransitServices, is_transit_name};
+
+fn deadline(context: &Context) -> Instant {
+    context.clock.now() + crate::limits::CATALOG_WAIT_MAX
+}

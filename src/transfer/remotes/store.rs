@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::ListIdentityDocuments;
+use cairn_catalog::command::VersionCheck;
 use cairn_encryption::KeyRing;
-use cairn_metadata::{MetadataError, Route, WriterSession};
+use cairn_metadata::{MetadataError, RootDocuments, WriterSession};
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_s3::auth::SecretKey;
 use cairn_types::record::Record;
-use cairn_types::{CanonicalId, ClusterId, ShardId};
-use tokio::sync::{Mutex, OnceCell};
+use cairn_types::{ClusterId, ShardId};
+use tokio::sync::Mutex;
 
 use crate::bucket::RemoteBucket;
 use crate::error::printable;
@@ -44,10 +43,9 @@ pub struct Remotes(Arc<Shared>);
 
 struct Shared {
     context: Context,
-    session: WriterSession,
+    documents: RootDocuments,
     key: KeyRing,
     cluster: ClusterId,
-    root: OnceCell<CanonicalId>,
     /// Locked during a refresh, so that one query serves all callers.
     cache: Mutex<Cache>,
 }
@@ -62,7 +60,8 @@ struct Cache {
 impl Remotes {
     /// `key` is derived from the cluster key, and encrypts the secrets.
     pub fn new(context: Context, session: WriterSession, key: KeyRing, cluster: ClusterId) -> Self {
-        Self(Arc::new(Shared { context, session, key, cluster, root: OnceCell::new(), cache: Mutex::default() }))
+        let documents = RootDocuments::new(session, REMOTE_KIND);
+        Self(Arc::new(Shared { context, documents, key, cluster, cache: Mutex::default() }))
     }
 
     /// Returns the cluster that calls the remotes.
@@ -127,42 +126,19 @@ impl Remotes {
     }
 
     async fn write(&self, stored: &StoredRemote, document: Option<Bytes>) -> Result<(), MetadataError> {
-        let command = PutIdentityDocument {
-            account: self.root_account(self.deadline()).await?,
-            kind: REMOTE_KIND.to_owned(),
-            name: stored.name.clone(),
-            check: stored.version.map_or(VersionCheck::Absent, VersionCheck::Is),
-            document,
-            ..PutIdentityDocument::default()
-        };
-        self.0.session.submit(Route::ROOT, command, self.deadline()).await?;
+        let check = stored.version.map_or(VersionCheck::Absent, VersionCheck::Is);
+        self.0.documents.put(&stored.name, check, document, self.deadline()).await?;
         self.0.cache.lock().await.used.remove(&stored.name);
         Ok(())
     }
 
     async fn read_all(&self, deadline: Instant) -> Result<Vec<StoredRemote>, MetadataError> {
-        let (account, kind, max) = (self.root_account(deadline).await?, REMOTE_KIND.to_owned(), REMOTES_MAX as u32);
-        let mut query = ListIdentityDocuments { account, kind, max, ..ListIdentityDocuments::default() };
         let mut all = Vec::new();
-        loop {
-            let page = self.0.session.client().query(Route::ROOT, query.clone(), deadline).await?;
-            for (name, stored) in page.entries {
-                query.after.clone_from(&name);
-                let row = RemoteRow::decode(stored.document).map_err(|_| unexpected_answer())?;
-                all.push(StoredRemote { name, row, version: Some(stored.version) });
-            }
-            if !page.more {
-                return Ok(all);
-            }
+        for (name, stored) in self.0.documents.list(REMOTES_MAX as u32, deadline).await? {
+            let row = RemoteRow::decode(stored.document).map_err(|_| unexpected_answer())?;
+            all.push(StoredRemote { name, row, version: Some(stored.version) });
         }
-    }
-
-    async fn root_account(&self, deadline: Instant) -> Result<CanonicalId, MetadataError> {
-        let find = || async {
-            let cluster = self.0.session.client().cluster_row(deadline).await?;
-            cluster.map(|row| row.root_account).ok_or_else(unexpected_answer)
-        };
-        self.0.root.get_or_try_init(find).await.cloned()
+        Ok(all)
     }
 
     fn deadline(&self) -> Instant {

@@ -5,23 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::ListIdentityDocuments;
+use cairn_catalog::command::VersionCheck;
 use cairn_catalog::rows::{IdentityDocumentRow, KMS_SERVICE_KIND, Row, TransitKey, TransitService};
 use cairn_encryption::KeyRing;
+use cairn_metadata::{RootDocuments, WriterSession};
 use cairn_runtime::{Context, boxed};
 use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
 use super::TransitError;
 use super::client::{TokenLifetime, TransitClient};
-use crate::kms::KeyError;
-use crate::kms::root_documents::RootDocuments;
+use crate::kms::{KeyError, deadline};
 use crate::limits::{KEYS_LISTED, TRANSIT_CACHE_TIMES, TRANSIT_CIPHERTEXT_BYTES_MAX, TRANSIT_NAME_BYTES_MAX};
 
 pub struct TransitServices {
     context: Context,
-    documents: Arc<RootDocuments>,
+    documents: RootDocuments,
     /// Encrypts the secrets of logins.
     wrapping: KeyRing,
     clients: Mutex<BTreeMap<String, Arc<TransitClient>>>,
@@ -42,15 +41,15 @@ pub fn is_transit_name(text: &str) -> bool {
 }
 
 impl TransitServices {
-    pub(in crate::kms) fn new(context: Context, documents: Arc<RootDocuments>, wrapping: KeyRing) -> Self {
+    pub(in crate::kms) fn new(context: Context, session: WriterSession, wrapping: KeyRing) -> Self {
+        let documents = RootDocuments::new(session, KMS_SERVICE_KIND);
         Self { context, documents, wrapping, clients: Mutex::default() }
     }
 
     #[boxed]
     pub async fn list(&self) -> Result<Vec<FoundService>, KeyError> {
-        let (account, kind) = (self.documents.root().await?, KMS_SERVICE_KIND.to_owned());
-        let query = ListIdentityDocuments { account, kind, max: KEYS_LISTED, ..ListIdentityDocuments::default() };
-        let entries = self.documents.ask(query).await?.entries;
+        let page = self.documents.page("", KEYS_LISTED, deadline(&self.context)).await;
+        let entries = page.map_err(KeyError::Catalog)?.entries;
         self.clients.lock().retain(|name, _| entries.iter().any(|(listed, _)| listed == name));
         let found = |(name, stored): (String, IdentityDocumentRow)| {
             let row = TransitService::from_value(stored.document).map_err(|_| KeyError::Row(name.clone()))?;
@@ -71,15 +70,9 @@ impl TransitServices {
     }
 
     async fn write(&self, service: &FoundService, document: Option<Bytes>) -> Result<(), KeyError> {
-        let command = PutIdentityDocument {
-            account: self.documents.root().await?,
-            kind: KMS_SERVICE_KIND.to_owned(),
-            name: service.name.clone(),
-            check: service.version.map_or(VersionCheck::Absent, VersionCheck::Is),
-            document,
-            ..PutIdentityDocument::default()
-        };
-        self.documents.put(command).await
+        let check = service.version.map_or(VersionCheck::Absent, VersionCheck::Is);
+        let put = self.documents.put(&service.name, check, document, deadline(&self.context)).await;
+        put.map(drop).map_err(KeyError::Catalog)
     }
 
     /// Encrypts the secret of a login. The result is valid only for the service's present name and URL.

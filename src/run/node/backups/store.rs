@@ -3,12 +3,10 @@
 //! Before [`BACKUPS_FORMAT`], the list lives in this process's memory. The first change after the upgrade stores it.
 
 use anyhow::{Context as _, Result, ensure};
-use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
+use cairn_catalog::command::VersionCheck;
 use cairn_catalog::format::BACKUPS_FORMAT;
-use cairn_catalog::query::FindIdentityDocument;
-use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::ClusterRow;
-use cairn_metadata::{MetadataError, Route, WriterSession};
+use cairn_metadata::{MetadataClient, RootDocuments, WriterSession};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::record::Record as _;
 use cairn_types::{FormatNumber, ShardId};
@@ -21,7 +19,8 @@ use super::list::BackupList;
 const DOCUMENT: &str = "backups";
 
 pub(super) struct ListStore {
-    session: WriterSession,
+    client: MetadataClient,
+    documents: RootDocuments,
     unstored: Mutex<BackupList>,
 }
 
@@ -47,24 +46,16 @@ impl Listed {
 
 impl ListStore {
     pub(super) fn new(session: WriterSession) -> Self {
-        Self { session, unstored: Mutex::default() }
+        let client = session.client().clone();
+        Self { client, documents: RootDocuments::new(session, DOCUMENT), unstored: Mutex::default() }
     }
 
     #[boxed]
     pub(super) async fn read(&self, deadline: Instant) -> Result<Listed> {
-        let client = self.session.client();
+        let client = &self.client;
         let (cluster, root) = futures::try_join!(client.cluster_row(deadline), client.format(ShardId::ROOT, deadline))?;
         let cluster = cluster.context("the cluster is not made yet")?;
-        let query = FindIdentityDocument {
-            account: cluster.root_account.clone(),
-            kind: DOCUMENT.to_owned(),
-            name: DOCUMENT.to_owned(),
-            ..FindIdentityDocument::default()
-        };
-        let row = match client.query(Route::ROOT, query, deadline).await {
-            Err(MetadataError::Refused(Refusal::NoSuchEntity)) => None,
-            row => Some(row?),
-        };
+        let row = self.documents.get(DOCUMENT, deadline).await?;
         let document = row.as_ref().map(|row| row.document.clone()).unwrap_or_default();
         let mut list = BackupList::decode(document).context("the list of backups is damaged")?;
         let mut older = self.unstored.lock().backups.clone();
@@ -81,16 +72,9 @@ impl ListStore {
             *self.unstored.lock() = listed.list.clone();
             return Ok(());
         }
-        let command = PutIdentityDocument {
-            account: listed.cluster.root_account.clone(),
-            kind: DOCUMENT.to_owned(),
-            name: DOCUMENT.to_owned(),
-            check: listed.version.map_or(VersionCheck::Absent, VersionCheck::Is),
-            document: Some(listed.list.encode()),
-            ..PutIdentityDocument::default()
-        };
-        let deadline = self.session.client().context().clock.now() + ANSWER_WAIT_MAX;
-        let stored = self.session.submit(Route::ROOT, command, deadline).await;
+        let check = listed.version.map_or(VersionCheck::Absent, VersionCheck::Is);
+        let deadline = self.client.context().clock.now() + ANSWER_WAIT_MAX;
+        let stored = self.documents.put(DOCUMENT, check, Some(listed.list.encode()), deadline).await;
         listed.version = stored.context("cannot store the list of backups")?;
         *self.unstored.lock() = BackupList::default();
         Ok(())
