@@ -1,7 +1,20 @@
-//! The identities, KMS keys, encryption and buckets of a cluster, behind one handle: [`Model`].
+//! The state and the rules that all features share, behind one handle: [`Model`].
 //!
-//! The S3 gateway, the admin operations and the linked regions are all built from a `Model`. Their crates do not depend
-//! on each other, so the types that they share are here too: [`admin`], [`failover`] and [`other_regions`].
+//! The S3 gateway, the admin operations and every feature are built from a `Model`.
+//!
+//! # What belongs here
+//! Imagine that one crate of `src/features` is deleted. Code that would go with it belongs in that crate, also if the
+//! gateway or an admin operation calls it. For example, only events need their targets, so `cairn-events` has them.
+//! Code belongs here only if it needs accounts, keys or buckets, and is of one of these kinds:
+//!
+//! - An ordinary PUT or GET depends on it: the caller ([`identity`], [`ldap`]), the bucket ([`buckets`], [`domains`]),
+//!   the keys ([`encryption`], [`kms`], [`key_history`]), and the account's limits ([`quota`], [`rates`], [`usage`]).
+//! - Several crates above need the same rule or type, and do not depend on each other: [`admin`], [`delivery`],
+//!   [`failover`], [`lasting`] and [`other_regions`].
+//!
+//! `Model` also builds the parts from `src/transfer`, and gives them the accounts and keys that they need. A feature
+//! gets no field in `Model`: it keeps the state of its process in [`Model::shared`]. If the model must call a feature,
+//! only a trait stands here, such as [`ldap::DirectoryClient`].
 //!
 //! # Invariants
 //! The ids refer to `docs/internals/invariants.md`.
@@ -17,7 +30,9 @@
 //! [`limits`].
 //!
 //! # Not here
-//! S3 operations (`cairn-gateway`), admin operations (`cairn-admin`), and calls between regions (`cairn-regions`).
+//! S3 operations (`cairn-gateway`), admin operations (`cairn-admin`), calls between regions (`cairn-regions`), the
+//! targets of events (`cairn-events`), and the IAM API and the LDAP client (`cairn-iam`). A client of an outside
+//! service that several features use belongs in `src/transfer`.
 
 mod account_names;
 mod accounts;
@@ -45,7 +60,6 @@ pub mod rates;
 mod replication_host;
 mod settings;
 mod single_key;
-pub mod targets;
 mod upgrade;
 pub mod usage;
 

@@ -107,21 +107,6 @@ pub const CALLBACK_KEY_BITS: usize = 2_048;
 /// Threads of one gateway that sign callbacks at once. A signature takes a few milliseconds.
 pub const CALLBACK_KEY_THREADS_MAX: usize = 2;
 
-/// Longest call to the LDAP directory, with the wait for a place.
-pub const LDAP_WAIT_MAX: Duration = Duration::from_secs(10);
-/// Time after which a call also tries the next LDAP server, or the next address of a server.
-pub const LDAP_SERVER_WAIT: Duration = Duration::from_secs(2);
-/// Maximum number of URLs of the directory. One call can have a connection to each of their addresses.
-pub const LDAP_SERVERS_MAX: usize = 8;
-/// Servers that may refuse the password for searches in one call. One server can be out of date. Each further refusal
-/// would count for a lock-out, which stops all sign-ins.
-pub const LDAP_REFUSED_BINDS_MAX: usize = 2;
-/// Groups whose outer groups one search asks for. With 100 bytes for each, the filter stays near 10 KB.
-pub const LDAP_GROUPS_PER_SEARCH: usize = 100;
-/// Maximum number of sign-ins that one gateway has in flight at the directory. As many other calls can run.
-pub const LDAP_CALLS_MAX: usize = 16;
-/// Maximum number of groups of an LDAP user. One query to the catalog takes the user and all groups.
-pub const LDAP_GROUPS_MAX: i32 = 999;
 /// Maximum number of LDAP users whose groups are in the cache; each takes about 100 bytes for each group.
 pub const LDAP_USERS_KEPT_MAX: usize = 4_096;
 /// Longest and default time after which the groups of an active LDAP user are checked again.
@@ -169,17 +154,6 @@ pub const KEY_DELETION_PAUSE: Duration = Duration::from_secs(10 * 60);
 pub const KEY_DELETION_OVERDUE_AFTER: Duration = Duration::from_secs(6 * 3_600);
 /// Maximum number of versions of a KMS key. Keeps the key's row far below the catalog's document size limit.
 pub const KEY_VERSIONS_MAX: usize = 1_000;
-
-/// Maximum number of targets of events. Each replicator may hold connections to all of them.
-pub const TARGETS_MAX: usize = 256;
-/// Longest name of a target, as for a queue of AWS.
-pub const TARGET_NAME_BYTES_MAX: usize = 80;
-/// Maximum number of accounts that a target names. A listing looks each of them up.
-pub const TARGET_ACCOUNTS_MAX: usize = 100;
-/// How long a process uses the settings of a target before it reads them again.
-pub const TARGET_CACHE_TIME: Duration = Duration::from_secs(1);
-/// Maximum number of `NS:` webhooks whose connections a process keeps. Each may hold the system's list of authorities.
-pub const DIRECT_TARGETS_KEPT_MAX: usize = 128;
 
 /// Maximum number of outside key services. One query reads them all.
 pub const TRANSIT_SERVICES_MAX: usize = 16;

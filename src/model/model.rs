@@ -1,5 +1,7 @@
 //! The `Model` type, from which a process builds its gateway, its admin API and its replicator.
 
+use std::any::{Any, TypeId};
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use cairn_jobs::Job;
@@ -14,6 +16,7 @@ use cairn_s3::auth::SigningKeyCache;
 use cairn_sources::Sources;
 use cairn_tiers::{Mover, TierStore, TierStoreParts};
 use cairn_types::{ClusterId, RegionNumber};
+use parking_lot::Mutex;
 
 use crate::account_names::AccountNames;
 use crate::accounts::Accounts;
@@ -23,11 +26,11 @@ use crate::domains::Domains;
 use crate::encryption::Vault;
 use crate::identity::Identities;
 use crate::kms::{BuiltInKeys, KeyCatalog, KeyDeletionJob, ServiceCheckJob};
+use crate::ldap::MakeDirectoryClient;
 use crate::limits::CATALOG_WAIT_MAX;
 use crate::rates::Limiter;
 use crate::replication_host::{HostParts, ModelHost};
 use crate::settings::ModelSettings;
-use crate::targets::Targets;
 use crate::usage::Meter;
 
 pub struct Components {
@@ -59,16 +62,21 @@ struct Core {
     replication: Replication,
     tier_store: TierStore,
     sources: Sources,
-    targets: Targets,
     account_names: AccountNames,
     limiter: Limiter,
     meter: Meter,
     signing_keys: SigningKeyCache,
     region_number: OnceLock<RegionNumber>,
+    shared: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
 }
 
 impl Model {
-    pub fn new(components: Components, settings: ModelSettings, make_link: MakeLink) -> Self {
+    pub fn new(
+        components: Components,
+        settings: ModelSettings,
+        make_link: MakeLink,
+        make_directory_client: MakeDirectoryClient,
+    ) -> Self {
         let regions = Regions::new(components.context.clone(), components.objects.metadata().clone());
         let link = make_link(&components, regions.clone());
         let Components { mut context, cluster, objects, cluster_key } = components;
@@ -95,12 +103,16 @@ impl Model {
             is_only_process: settings.finish_upgrade_after.is_some(),
             key: cluster_key.wrapping("sources"),
         };
-        let targets =
-            Targets::new(context.clone(), objects.session().clone(), &cluster_key, settings.outbound_allow.clone());
         let key_catalog = Arc::new(KeyCatalog::new(context.clone(), objects.session().clone(), &cluster_key));
         let keys = BuiltInKeys::new(context.clone(), Arc::clone(&key_catalog), &cluster_key);
         let vault = Arc::new(Vault::new(context.clone(), &cluster_key, Arc::new(keys), settings.region.clone()));
-        let identities = Identities::new(context.clone(), metadata.clone(), Arc::clone(&cluster_key), cluster);
+        let identities = Identities::new(
+            context.clone(),
+            metadata.clone(),
+            Arc::clone(&cluster_key),
+            cluster,
+            make_directory_client,
+        );
         let buckets = Arc::new(Buckets::new(metadata.clone(), identities.accounts().clone()));
         let host = Arc::new(ModelHost::new(HostParts {
             context: context.clone(),
@@ -129,12 +141,12 @@ impl Model {
             replication: Replication::new(parts),
             tier_store,
             sources,
-            targets,
             account_names: AccountNames::default(),
             limiter: Limiter::new(objects.session().clone()),
             meter: Meter::new(objects.session()),
             signing_keys: SigningKeyCache::default(),
             region_number: OnceLock::new(),
+            shared: Mutex::default(),
             context,
             objects,
             settings,
@@ -214,12 +226,6 @@ impl Model {
         &self.0.replication
     }
 
-    /// The targets of events.
-    #[inline]
-    pub fn targets(&self) -> &Targets {
-        &self.0.targets
-    }
-
     /// The tiers: buckets on other S3 servers that hold the bytes of cold versions.
     #[inline]
     pub fn tier_store(&self) -> &TierStore {
@@ -270,5 +276,14 @@ impl Model {
     #[inline]
     pub fn signing_keys(&self) -> &SigningKeyCache {
         &self.0.signing_keys
+    }
+
+    /// Returns this model's one value of type `T`, which the first call makes. A feature keeps its caches and
+    /// connections here if the gateway, the admin operations and the jobs must all use the same ones.
+    ///
+    /// `make` runs under a lock, so it must not call this function. A `T` that holds the model would never be dropped.
+    pub fn shared<T: Any + Send + Sync>(&self, make: impl FnOnce() -> T) -> Arc<T> {
+        let value = Arc::clone(self.0.shared.lock().entry(TypeId::of::<T>()).or_insert_with(|| Arc::new(make())));
+        value.downcast().expect("a value is stored under the id of its type")
     }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::deadline;
 use crate::limits::STATUS_LINES_MAX;
 use crate::source::Source;
-use crate::target::{self, DIRECT, shown_name};
+use crate::target::{self, DIRECT, Targets, shown_name};
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -172,7 +172,9 @@ async fn readers_of(by: &Administrator, name: Option<&str>) -> Result<Vec<(Shard
     let mut readers = by.model.metadata().readers_of_kind(ReaderKind::Notification, None, deadline(&by.model)).await?;
     let Some(name) = name else { return Ok(readers) };
     readers.retain(|(_, reader)| shown_name(&reader.row.name) == name);
-    if readers.is_empty() && name != DIRECT && by.model.targets().all().await?.iter().all(|target| target.name != name)
+    if readers.is_empty()
+        && name != DIRECT
+        && Targets::of(&by.model).all().await?.iter().all(|target| target.name != name)
     {
         return Err(AdminError::Refused(format!(
             "there is no target {name:?}: `cairn admin target list` shows the targets"

@@ -1,29 +1,32 @@
 //! Tells targets and watching clients what happens in a bucket. `docs/internals/design/events.md` explains the design.
 //!
-//! To begin reading: `rules` stores a bucket's rules and adds a reader of the bucket's feed for each target. The
-//! replicator follows the feed and calls `outlet`, which sends the JSON of `message`. `upkeep` removes ended rules and
-//! their readers. Gateways send the events of reads (`reads`), and serve watching clients (`watch`).
+//! To begin reading: `target` keeps the targets. `rules` stores a bucket's rules and adds a reader of the bucket's feed
+//! for each target. A replicator follows the feed with a `courier`, which batches the events of each `lane` and passes
+//! them to `outlet`. That module sends the JSON of `message`. `upkeep` removes ended rules and their readers. Gateways
+//! send the events of reads (`reads`), and serve watching clients (`watch`).
 //!
 //! # Invariants
 //! N1 and N2 in `docs/internals/invariants.md`.
 
 pub mod backlog;
 mod change;
-mod limits;
+mod courier;
+mod lane;
+pub mod limits;
 mod message;
 mod outlet;
 mod problems;
 mod reads;
 pub mod rules;
 mod source;
-mod target;
+pub mod target;
 mod upkeep;
 mod watch;
 
 use cairn_model::Model;
 use cairn_runtime::Instant;
 
-pub use outlet::TargetOutlets;
+pub use courier::TargetNotifier;
 pub use reads::{Read, ReadQueues};
 pub use upkeep::UpkeepJob;
 pub use watch::{WatchError, Watches};

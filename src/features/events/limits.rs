@@ -1,13 +1,35 @@
 //! Limits of events. Those of following a feed are in `cairn_replication::limits`.
 
+use std::ops::Range;
 use std::time::Duration;
 
 /// Longest wait for one answer of the metadata. It covers an election.
 pub(crate) const METADATA_WAIT_MAX: Duration = Duration::from_secs(10);
 
+/// Maximum number of targets of events. Each replicator may hold connections to all of them.
+pub const TARGETS_MAX: usize = 256;
+/// Longest name of a target, as for a queue of AWS.
+pub const TARGET_NAME_BYTES_MAX: usize = 80;
+/// Maximum number of accounts that a target names. A listing looks each of them up.
+pub const TARGET_ACCOUNTS_MAX: usize = 100;
+/// How long a process uses the settings of a target before it reads them again.
+pub const TARGET_CACHE_TIME: Duration = Duration::from_secs(1);
+/// Maximum number of `NS:` webhooks whose connections a process keeps. Each may hold the system's list of authorities.
+pub(crate) const DIRECT_TARGETS_KEPT_MAX: usize = 128;
+
 /// Present and ended rules of one bucket. A rule has at most 6 KiB, and their document at most 4 MiB.
 pub(crate) const STORED_RULES_MAX: usize = 400;
 
+/// Feeds whose events one replicator sends to one target at once. Each has one call for each of its lanes.
+pub(crate) const FEEDS_PER_TARGET_MAX: usize = 16;
+/// A lane reads no further page while it has this many events in memory.
+pub(crate) const EVENTS_PER_LANE_MAX: usize = 64;
+/// Events in one call to a target.
+pub(crate) const EVENT_BATCH_MAX: usize = 64;
+/// The first and the longest pause before a refused event is sent again. Up to a quarter is taken off at random.
+pub(crate) const EVENT_RETRY_PAUSES: Range<Duration> = Duration::from_secs(1)..Duration::from_secs(300);
+/// While a lane is held, the replicator checks this often whether the event was skipped or the target has changed.
+pub(crate) const HELD_LOOK_PAUSE: Duration = Duration::from_secs(3);
 /// Time after which a batch begins no further call, so that the progress with a slow webhook is stored.
 pub(crate) const BATCH_TIME: Duration = Duration::from_millis(500);
 /// Longest wait for a place in a target's window. The lane then asks again, and so notices a changed target.

@@ -5,7 +5,6 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 use cairn_catalog::rows::{FeedEvent, FeedPosition, FeedRow, ObjectMeta};
-use cairn_model::targets::Target;
 use cairn_s3::RequestIds;
 use cairn_s3::address::encode_key;
 use cairn_s3::notification::Event;
@@ -14,6 +13,7 @@ use cairn_types::UnixMillis;
 use serde::Serialize;
 
 use crate::source::Source;
+use crate::target::Target;
 
 /// One event.
 pub(crate) struct Notice<'a> {

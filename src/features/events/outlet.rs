@@ -4,62 +4,35 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use cairn_catalog::query::{FollowedChange, ListedReader};
 use cairn_catalog::rows::{FeedEvent, FeedRow};
 use cairn_metadata::{MetadataError, NoPermit, OutsidePermit};
 use cairn_model::Model;
-use cairn_model::targets::Target;
-use cairn_replication::limits::{HELD_LOOK_PAUSE, NEWS_MEMORY_MAX};
-use cairn_replication::replicator::{NotTaken, Outlet, Outlets};
-use cairn_runtime::Instant;
+use cairn_replication::limits::NEWS_MEMORY_MAX;
+use cairn_runtime::{Instant, boxed};
 use cairn_s3::notification::{DatedRule, Event, EventFilter};
 use cairn_targets::Message;
-use cairn_types::{BucketId, CanonicalId, ConfigVersion};
+use cairn_types::{CanonicalId, ConfigVersion};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 
 use crate::change::{event_of, row_of};
-use crate::limits::{BATCH_TIME, PERMIT_LOOK_PAUSE, PLACE_WAIT_MAX, WARNING_PAUSE};
+use crate::limits::{BATCH_TIME, HELD_LOOK_PAUSE, PERMIT_LOOK_PAUSE, PLACE_WAIT_MAX, WARNING_PAUSE};
 use crate::message::Notice;
-use crate::rules::{add_readers, readers_for};
 use crate::source::Source;
-use crate::target::{self, DIRECT};
-
-pub struct TargetOutlets {
-    model: Model,
-    warned: Warned,
-}
+use crate::target::{self, DIRECT, Target};
 
 /// The targets with a recent warning, and its time.
-type Warned = Arc<Mutex<BTreeMap<String, Instant>>>;
+pub(crate) type Warned = Arc<Mutex<BTreeMap<String, Instant>>>;
 
-impl TargetOutlets {
-    pub fn new(model: Model) -> Self {
-        Self { model, warned: Warned::default() }
-    }
+/// The first event of a batch that its target has not acknowledged.
+pub(crate) struct NotTaken {
+    pub(crate) index: usize,
+    pub(crate) reason: String,
 }
 
-#[async_trait]
-impl Outlets for TargetOutlets {
-    async fn open(&self, reader: &ListedReader) -> Result<Option<Arc<dyn Outlet>>, MetadataError> {
-        let (model, name) = (self.model.clone(), reader.row.name.clone());
-        let source = Source::of_reader(&model, reader).await?;
-        let Some(rules) = source.rules() else { return Ok(None) };
-        let rules = rules.rules.into_iter().filter(|rule| rule.sends_to(&name)).map(|rule| (rule.rule.filter(), rule));
-        let rules = rules.collect();
-        let settings = target::find(&model, &name, &source.owner).await?.map_or(0, |target| target.fingerprint());
-        Ok(Some(Arc::new(TargetOutlet { model, source, name, rules, settings, warned: Arc::clone(&self.warned) })))
-    }
-
-    async fn add_lost_readers(&self, bucket: BucketId) -> Result<(), MetadataError> {
-        let Some(source) = Source::find(&self.model, bucket).await? else { return Ok(()) };
-        let rules = source.rules().unwrap_or_default();
-        add_readers(&self.model, readers_for(&source, &rules, rules.present_targets())).await
-    }
-}
-
-struct TargetOutlet {
+/// The way from one bucket to one target.
+pub(crate) struct Outlet {
     model: Model,
     source: Source,
     name: String,
@@ -68,7 +41,78 @@ struct TargetOutlet {
     warned: Warned,
 }
 
-impl TargetOutlet {
+impl Outlet {
+    /// Reads the rules and the target of a reader. Returns `None` if the rules cannot be read, so the events must wait.
+    #[boxed]
+    pub(crate) async fn open(
+        model: &Model,
+        reader: &ListedReader,
+        warned: &Warned,
+    ) -> Result<Option<Arc<Self>>, MetadataError> {
+        let name = reader.row.name.clone();
+        let source = Source::of_reader(model, reader).await?;
+        let Some(rules) = source.rules() else { return Ok(None) };
+        let rules = rules.rules.into_iter().filter(|rule| rule.sends_to(&name)).map(|rule| (rule.rule.filter(), rule));
+        let rules = rules.collect();
+        let settings = target::find(model, &name, &source.owner).await?.map_or(0, |target| target.fingerprint());
+        Ok(Some(Arc::new(Self { model: model.clone(), source, name, rules, settings, warned: Arc::clone(warned) })))
+    }
+
+    /// Outlets of one group share a limit on the feeds that are followed at once. An account can name any number of
+    /// URLs, so they form one group.
+    pub(crate) fn group(&self) -> String {
+        if self.name.starts_with(DIRECT) { format!("{DIRECT}{}", self.source.owner.digits) } else { self.name.clone() }
+    }
+
+    /// Returns the account of the bucket.
+    pub(crate) fn owner(&self) -> &CanonicalId {
+        &self.source.owner
+    }
+
+    /// Returns the newest configuration version whose rules the outlet knows.
+    pub(crate) fn config_version(&self) -> ConfigVersion {
+        self.source.config_version
+    }
+
+    /// Returns a number that changes with the target's settings.
+    pub(crate) fn settings(&self) -> u64 {
+        self.settings
+    }
+
+    /// Returns whether the change gives an event for the target.
+    pub(crate) fn wants(&self, row: &FeedRow) -> bool {
+        self.judge(row).is_some()
+    }
+
+    /// Returns how often a held lane must check whether its event was skipped or its target has changed. A URL in a
+    /// rule never changes, and an account can have many that are dead.
+    pub(crate) fn look_pause(&self) -> Duration {
+        if self.name.starts_with(DIRECT) { NEWS_MEMORY_MAX } else { HELD_LOOK_PAUSE }
+    }
+
+    /// Returns whether the cluster is in doubt, so that all events must wait.
+    pub(crate) async fn is_held(&self) -> bool {
+        matches!(target::permit(&self.model).await, Err(NoPermit::Doubt(_)))
+    }
+
+    /// Sends the events of wanted changes, which have distinct object keys. Returns how many the target has taken:
+    /// all, unless it is slow or busy. Safe to cancel.
+    #[boxed]
+    pub(crate) async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
+        let clock = &self.model.context().clock;
+        let Ok(permit) = target::permit(&self.model).await else {
+            // The turn ends within seconds, and the next one does not begin.
+            clock.sleep(PERMIT_LOOK_PAUSE).await;
+            return Ok(0);
+        };
+        let (end, mut taken) = (clock.now() + BATCH_TIME, 0);
+        while taken < changes.len() && clock.now() < end {
+            let sent = self.call_once(&permit, &changes[taken..]).await;
+            taken += sent.map_err(|refusal| NotTaken { index: taken + refusal.index, ..refusal })?;
+        }
+        Ok(taken)
+    }
+
     fn judge(&self, row: &FeedRow) -> Option<(Event, &DatedRule)> {
         let event = event_of(row)?;
         let mut rules = self.rules.iter().filter(|(_, rule)| rule.applies_under(row.config_version));
@@ -130,53 +174,5 @@ impl TargetOutlet {
         }
         let meta = if target.minio_envelope { Box::pin(source.meta_of(&self.model, row)).await? } else { None };
         Ok(Notice { source, event, row, position, meta: meta.as_ref() }.message(target, &rule.rule.id))
-    }
-}
-
-#[async_trait]
-impl Outlet for TargetOutlet {
-    /// An account can name any number of URLs, so they form one group.
-    fn group(&self) -> String {
-        if self.name.starts_with(DIRECT) { format!("{DIRECT}{}", self.source.owner.digits) } else { self.name.clone() }
-    }
-
-    fn owner(&self) -> &CanonicalId {
-        &self.source.owner
-    }
-
-    fn config_version(&self) -> ConfigVersion {
-        self.source.config_version
-    }
-
-    fn settings(&self) -> u64 {
-        self.settings
-    }
-
-    fn wants(&self, row: &FeedRow) -> bool {
-        self.judge(row).is_some()
-    }
-
-    /// A URL in a rule never changes, and an account can have many that are dead.
-    fn look_pause(&self) -> Duration {
-        if self.name.starts_with(DIRECT) { NEWS_MEMORY_MAX } else { HELD_LOOK_PAUSE }
-    }
-
-    async fn is_held(&self) -> bool {
-        matches!(target::permit(&self.model).await, Err(NoPermit::Doubt(_)))
-    }
-
-    async fn send(&self, changes: &[FollowedChange]) -> Result<usize, NotTaken> {
-        let clock = &self.model.context().clock;
-        let Ok(permit) = target::permit(&self.model).await else {
-            // The turn ends within seconds, and the next one does not begin.
-            clock.sleep(PERMIT_LOOK_PAUSE).await;
-            return Ok(0);
-        };
-        let (end, mut taken) = (clock.now() + BATCH_TIME, 0);
-        while taken < changes.len() && clock.now() < end {
-            let sent = self.call_once(&permit, &changes[taken..]).await;
-            taken += sent.map_err(|refusal| NotTaken { index: taken + refusal.index, ..refusal })?;
-        }
-        Ok(taken)
     }
 }

@@ -7,7 +7,6 @@ use cairn_catalog::rows::{FeedRow, ObjectMeta, Requester, VersionRow};
 use cairn_metadata::{Doubt, NoPermit, OutsidePermit};
 use cairn_model::Model;
 use cairn_model::buckets::Bucket;
-use cairn_replication::limits::EVENT_BATCH_MAX;
 use cairn_runtime::OnExit;
 use cairn_runtime::select::select;
 use cairn_s3::notification::{DatedRule, Event};
@@ -15,7 +14,7 @@ use cairn_types::{ObjectKey, UnixMillis};
 use parking_lot::Mutex;
 
 use crate::change::row_of;
-use crate::limits::{PERMIT_LOOK_PAUSE, READ_QUEUES_MAX, READS_PER_TARGET_MAX};
+use crate::limits::{EVENT_BATCH_MAX, PERMIT_LOOK_PAUSE, READ_QUEUES_MAX, READS_PER_TARGET_MAX};
 use crate::message::Notice;
 use crate::source::Source;
 use crate::target;

@@ -13,7 +13,6 @@ use cairn_catalog::rows::ReaderKind;
 use cairn_metadata::{MetadataError, NoPermit, OutsidePermit, set_bucket_document};
 use cairn_model::Model;
 use cairn_model::buckets::Bucket;
-use cairn_model::targets::Target;
 use cairn_replication::limits::PLANTED_READER_DELAY;
 use cairn_runtime::{OnExit, boxed};
 use cairn_s3::notification::{DOCUMENT, DatedRule, NotificationRule, NotificationRules};
@@ -27,7 +26,7 @@ use crate::deadline;
 use crate::limits::STORED_RULES_MAX;
 use crate::message::test_event;
 use crate::source::Source;
-use crate::target::{self, DIRECT, shown_name};
+use crate::target::{self, DIRECT, Target, Targets, shown_name};
 
 /// Returns the document in which `new` replaces the bucket's rules. With `test`, the targets of changed rules must take
 /// a test event that has these ids, unless the cluster is in doubt.
@@ -75,10 +74,11 @@ async fn targets_of(
     rule: &NotificationRule,
 ) -> Result<BTreeMap<String, Arc<Target>>, S3Error> {
     let invalid = |message: String| S3Error::invalid_argument("Destination", shown_name(&rule.destination), message);
+    let targets = Targets::of(model);
     if let Some(urls) = rule.direct_urls() {
-        return urls.map(|url| Ok((format!("{DIRECT}{url}"), model.targets().direct(url).map_err(invalid)?))).collect();
+        return urls.map(|url| Ok((format!("{DIRECT}{url}"), targets.direct(url).map_err(invalid)?))).collect();
     }
-    match model.targets().resolve(&rule.destination, &source.owner).await {
+    match targets.resolve(&rule.destination, &source.owner).await {
         Ok(Some(target)) => Ok(BTreeMap::from([(target.name.clone(), target)])),
         Ok(None) => Err(invalid(format!(
             "{} is no target that the bucket's account may use. An administrator sees the targets with `cairn admin target list`.",

@@ -3,10 +3,10 @@
 use cairn_catalog::format::EVENTS_FORMAT;
 use cairn_catalog::query::FindAccount;
 use cairn_catalog::reply::Refusal;
+use cairn_events::limits::{TARGET_ACCOUNTS_MAX, TARGET_CACHE_TIME, TARGET_NAME_BYTES_MAX, TARGETS_MAX};
+use cairn_events::target::{StoredTarget, TargetRow, Targets, is_target_name};
 use cairn_metadata::{MetadataError, Partner};
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Entity, Perform};
-use cairn_model::limits::{TARGET_ACCOUNTS_MAX, TARGET_CACHE_TIME, TARGET_NAME_BYTES_MAX, TARGETS_MAX};
-use cairn_model::targets::{StoredTarget, TargetRow, is_target_name};
 use cairn_runtime::boxed;
 use cairn_targets::{Effect, Message, Secret, Settings};
 use serde::{Deserialize, Serialize};
@@ -153,8 +153,9 @@ impl TargetSettings {
         replace(&mut target.row.minio_envelope, self.minio_envelope);
         let settings = self.applied_to(before).map_err(AdminError::Refused)?;
         cairn_targets::publisher(by.model.context(), &settings).map_err(AdminError::Refused)?;
-        by.model.targets().set_settings(target, &settings);
-        by.model.targets().put(target).await.map_err(|error| AdminError::of(error, entity(&target.name)))
+        let targets = Targets::of(&by.model);
+        targets.set_settings(target, &settings);
+        targets.put(target).await.map_err(|error| AdminError::of(error, entity(&target.name)))
     }
 }
 
@@ -175,7 +176,7 @@ async fn set_accounts(by: &Administrator, row: &mut TargetRow, names: &[String])
 }
 
 async fn find(by: &Administrator, name: &str) -> Result<StoredTarget, AdminError> {
-    by.model.targets().read(name).await?.ok_or_else(|| AdminError::NotFound(entity(name)))
+    Targets::of(&by.model).read(name).await?.ok_or_else(|| AdminError::NotFound(entity(name)))
 }
 
 async fn describe(by: &Administrator, target: StoredTarget) -> Result<TargetInfo, AdminError> {
@@ -191,7 +192,7 @@ async fn describe(by: &Administrator, target: StoredTarget) -> Result<TargetInfo
         true => format!("arn:minio:sqs::{}", target.name),
         false => format!("arn:aws:sqs:{}:000000000000:{}", by.model.settings().region, target.name),
     };
-    let settings = by.model.targets().settings(&target);
+    let settings = Targets::of(&by.model).settings(&target);
     let endpoint = settings.as_ref().map_or_else(|reason| format!("({reason})"), Settings::endpoint);
     let Settings { topic, user, amqp, .. } = settings.unwrap_or_default();
     let (kind, minio_envelope) = (target.row.kind.name().to_owned(), target.row.minio_envelope);
@@ -227,7 +228,7 @@ impl Perform for AddTarget {
             let rule = format!("the name of a target has 1 to {TARGET_NAME_BYTES_MAX} letters, digits and _-.");
             return Err(AdminError::Refused(rule));
         }
-        let all = by.model.targets().list().await?;
+        let all = Targets::of(&by.model).list().await?;
         if all.iter().any(|target| target.name == self.name) {
             return Err(AdminError::Exists(entity(&self.name)));
         }
@@ -252,7 +253,7 @@ impl Perform for SetTarget {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TargetInfo, AdminError> {
         let mut target = find(by, &self.name).await?;
-        let before = by.model.targets().settings(&target);
+        let before = Targets::of(&by.model).settings(&target);
         let before = before.unwrap_or_else(|_| Settings { kind: target.row.kind, ..Settings::default() });
         self.settings.store(by, &mut target, &before).await?;
         outlast_caches(by).await;
@@ -270,7 +271,7 @@ impl Perform for ListTargets {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<TargetList, AdminError> {
         let mut targets = Vec::new();
-        for target in by.model.targets().list().await? {
+        for target in Targets::of(&by.model).list().await? {
             targets.push(describe(by, target).await?);
         }
         Ok(TargetList { targets })
@@ -289,7 +290,7 @@ impl Perform for TestTarget {
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let (context, target) = (by.model.context(), find(by, &self.name).await?);
         let failed = |reason| AdminError::Refused(format!("{} did not take the test event: {reason}", self.about()));
-        let settings = by.model.targets().settings(&target).map_err(failed)?;
+        let settings = Targets::of(&by.model).settings(&target).map_err(failed)?;
         let permit = by.model.metadata().permit_outside(&Partner::Target, deadline(by)).await;
         permit.map_err(|reason| AdminError::Refused(format!("no test event was sent: {reason}")))?;
         let publisher = cairn_targets::publisher(context, &settings).map_err(failed)?;
@@ -313,7 +314,8 @@ impl Perform for RemoveTarget {
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
-        let (targets, target) = (by.model.targets(), find(by, &self.name).await?);
+        let targets = Targets::of(&by.model);
+        let target = find(by, &self.name).await?;
         let users = if self.force { Vec::new() } else { targets.buckets_using(&self.name, BUCKETS_SHOWN_MAX).await? };
         if !users.is_empty() {
             return Err(AdminError::Refused(format!(

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use cairn_admin::usage::{ClusterUsage, cluster_usage};
 use cairn_admin_listener::{AdminAnswer, Detail, DiskLine, HealthCheck, NodeLine, Readiness, StatusSource};
 use cairn_catalog::query::{GetMembers, Members};
+use cairn_events::target::Targets;
 use cairn_gateway::{MinioPage, MinioPages};
 use cairn_metadata::Route;
 use cairn_model::Model;
@@ -76,7 +77,7 @@ impl ProcessPages {
             Ok(totals) => (totals, String::new()),
             Err(error) => (ClusterUsage::default(), format!("{:#}", anyhow::Error::from(error))),
         };
-        let targets = self.model.targets().list().await?;
+        let targets = Targets::of(&self.model).list().await?;
         let of_variables = targets.iter().filter(|target| target.is_from_variables());
         Ok(json!({
             "mode": "online",

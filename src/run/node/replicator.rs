@@ -10,7 +10,7 @@ use cairn_admin_listener::AdminListener;
 use cairn_bucket_logs::BucketLogs;
 use cairn_config::ReplicatorConfig;
 use cairn_directories::release;
-use cairn_events::TargetOutlets;
+use cairn_events::TargetNotifier;
 use cairn_jobs::Runner;
 use cairn_metadata::SessionOwner;
 use cairn_model::{Components, Model, ModelSettings};
@@ -61,14 +61,15 @@ pub async fn start(mut process: Process, config: ReplicatorConfig) -> Result<Sto
         bucket_log_interval: config.data_path.bucket_log_interval,
         ..ModelSettings::new(&region)
     };
-    let model = Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, http_link);
+    let components = Components { context: context.clone(), cluster, objects, cluster_key };
+    let model = Model::new(components, settings, http_link, cairn_iam::ldap::client);
     let regions = LinkedRegions::new(model.clone());
     let logs = BucketLogs::new(model.clone(), Arc::new(regions.clone()));
     logs.start();
     let jobs = ReplicatorJobs {
         runner: Runner::new(client.clone()),
         jobs: replicator_jobs(&model, &logs),
-        outlets: Some(Arc::new(TargetOutlets::new(model.clone()))),
+        notifier: Some(Arc::new(TargetNotifier::new(model.clone()))),
     };
     let stop_replicator = start_replicator(&context, regions, jobs);
 

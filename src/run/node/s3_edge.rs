@@ -12,7 +12,7 @@ use cairn_admin_listener::{AdminApi, AdminListener, AdminPort, AdminRouter, Meta
 use cairn_config::{Common, DataPathSettings, S3Settings};
 use cairn_console::Console;
 use cairn_erasure::limits::BLOB_BYTES_DEFAULT;
-use cairn_events::TargetOutlets;
+use cairn_events::TargetNotifier;
 use cairn_gateway::{Gateway, GatewaySettings, ImageSettings, Port};
 use cairn_http_server::entrance::Entrance;
 use cairn_images::Font;
@@ -207,7 +207,7 @@ pub(super) async fn start_edge(
     let model_settings = edge.model_settings(listeners.s3.local_address()?);
     let components =
         Components { context: context.clone(), cluster: edge.cluster, objects, cluster_key: edge.cluster_key };
-    let model = Model::new(components, model_settings, http_link);
+    let model = Model::new(components, model_settings, http_link, cairn_iam::ldap::client);
     let regions = LinkedRegions::new(model.clone());
     let gateway = Gateway::new(model.clone(), Arc::new(regions.clone()), settings);
     gateway.show_minio_pages(minio_pages(process, &model, edge.node, &status));
@@ -349,7 +349,7 @@ fn start_jobs(
     sources.push(NamedSource { name: "the cluster key", source: Arc::clone(key_keeper) as _ });
     let overview = Arc::new(Overview::new(model.metadata().clone(), all_jobs, purpose).with_sources(sources));
     let jobs =
-        ReplicatorJobs { runner: runner.clone(), jobs, outlets: Some(Arc::new(TargetOutlets::new(model.clone()))) };
+        ReplicatorJobs { runner: runner.clone(), jobs, notifier: Some(Arc::new(TargetNotifier::new(model.clone()))) };
     Jobs { runner, overview, stop_replicator: replicator.map(|regions| start_replicator(context, regions, jobs)) }
 }
 

@@ -97,17 +97,6 @@ pub const REFUSED_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
 /// The first and the longest pause before a set-aside version is sent again after its transfer broke off.
 pub const BROKEN_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
     std::time::Duration::from_secs(1)..std::time::Duration::from_secs(15);
-/// Feeds whose events one replicator sends to one target at once. Each has one call for each of its lanes.
-pub const FEEDS_PER_TARGET_MAX: usize = 16;
-/// A lane reads no further page while it has this many events in memory.
-pub const EVENTS_PER_LANE_MAX: usize = 64;
-/// Events in one call to a target.
-pub const EVENT_BATCH_MAX: usize = 64;
-/// The first and the longest pause before a refused event is sent again. Up to a quarter is taken off at random.
-pub const EVENT_RETRY_PAUSES: std::ops::Range<std::time::Duration> =
-    std::time::Duration::from_secs(1)..std::time::Duration::from_secs(300);
-/// While a lane is held, the replicator checks this often whether the event was skipped or the target has changed.
-pub const HELD_LOOK_PAUSE: std::time::Duration = std::time::Duration::from_secs(3);
 /// Transfers of set-aside versions that one replicator runs at once to one region.
 pub const ASIDE_TRANSFERS_PER_REGION_MAX: usize = 16;
 /// Longest pause between two scans of a reader's set-aside rows.

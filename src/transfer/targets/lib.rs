@@ -7,7 +7,7 @@
 //! [`limits`].
 //!
 //! # Not here
-//! The stored targets (`cairn-model`), the content of events, and retries.
+//! The stored targets, the content of events, and retries (`cairn-events`).
 
 mod amqp;
 mod broker;

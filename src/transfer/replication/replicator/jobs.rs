@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 /// Says when a job should run again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Next {
+pub enum Next {
     /// The job has nothing to do until it is woken.
     Done,
     /// After this time, or earlier if the job is woken.

@@ -11,7 +11,7 @@ use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::Instant;
 use cairn_types::{BucketId, ConfigVersion};
 
-use super::Outlets;
+use super::Notifier;
 use crate::Replication;
 use crate::limits::{NAMES_PER_QUERY, REPLICATOR_WAIT_MAX};
 use crate::site::SiteError;
@@ -19,7 +19,7 @@ use crate::site::SiteError;
 /// Makes sure that every rule of every bucket has its reader in all shards of the bucket.
 pub(crate) async fn add_lost_readers(
     replication: &Replication,
-    outlets: Option<&dyn Outlets>,
+    notifier: Option<&dyn Notifier>,
 ) -> Result<(), SiteError> {
     let has_remotes = !replication.remotes.list().await?.is_empty();
     for namespace in namespaces(replication).await? {
@@ -31,8 +31,8 @@ pub(crate) async fn add_lost_readers(
                 if has_remotes || listed.row.settings.versioning != VersioningMode::Off {
                     add_to_bucket(replication, listed.bucket).await?;
                 }
-                if let Some(outlets) = outlets {
-                    outlets.add_lost_readers(listed.bucket).await?;
+                if let Some(notifier) = notifier {
+                    notifier.add_lost_readers(listed.bucket).await?;
                 }
             }
             next = page.next;
@@ -91,12 +91,12 @@ fn deadline(replication: &Replication) -> Instant {
 /// the metadata was recovered after the last check. In that case, first adds the lost readers again.
 pub(super) async fn after_recovery(
     replication: &Replication,
-    outlets: Option<&dyn Outlets>,
+    notifier: Option<&dyn Notifier>,
     checked: u64,
 ) -> Result<u64, SiteError> {
     let mark = replication.metadata().recovery_mark(replication.context.clock.now() + REPLICATOR_WAIT_MAX).await?;
     if mark != checked {
-        add_lost_readers(replication, outlets).await?;
+        add_lost_readers(replication, notifier).await?;
     }
     Ok(mark)
 }

@@ -9,7 +9,7 @@
 //! - `aside` ships the changes that were set aside.
 //! - `upkeep` starts a comparison of the two buckets when one is due, for example because the feed lacks changes.
 //!
-//! A reader that sends events to a target has only the job `events`. It shares `follow` with `versions`.
+//! A reader that sends events has only one job, which a [`Notifier`] does. It shares `follow` with `versions`.
 //!
 //! The roster also divides the background jobs that run in replicators, such as the walk of lifecycle.
 //!
@@ -18,12 +18,10 @@
 //! every future here is safe to cancel. If one member still has an old roster, two members can work on the same lane
 //! for a moment. The only harm is that some changes are delivered twice.
 
-mod event_lane;
 mod jobs;
 mod lost_readers;
 mod member;
 mod meter;
-mod outlet;
 mod peers;
 mod schedule;
 
@@ -36,15 +34,17 @@ use cairn_catalog::query::GetReplicators;
 use cairn_catalog::rows::{FeedEvent, ReaderKind};
 use cairn_jobs::{Assignment, Job, JobError, Runner, Seat};
 use cairn_metadata::{MetadataError, Route};
+use cairn_runtime::pause::doubled;
 use cairn_runtime::select::select;
 use cairn_runtime::{Instant, Tasks, boxed};
 use cairn_types::LogIndex;
 
+pub use self::jobs::Next;
 #[cfg(test)]
 pub(crate) use self::lost_readers::add_lost_readers;
 use self::member::Member;
+pub use self::member::{Courier, Ending, Feed, Notifier};
 use self::meter::Backlogs;
-pub use self::outlet::{NotTaken, Outlet, Outlets};
 use crate::Replication;
 use crate::homes::FollowHomes;
 use crate::limits::{BUSY_LOOK_PAUSE, IDLE_LOOK_PAUSE, REPLICATOR_WAIT_MAX, ROSTER_REPORT_PAUSE};
@@ -66,8 +66,8 @@ pub struct Replicator {
 pub struct ReplicatorJobs {
     pub runner: Runner,
     pub jobs: Vec<Arc<dyn Job>>,
-    /// Without outlets, the replicator sends no events.
-    pub outlets: Option<Arc<dyn Outlets>>,
+    /// Without a notifier, the replicator sends no events.
+    pub notifier: Option<Arc<dyn Notifier>>,
 }
 
 /// The work of one epoch, with the tasks that do it.
@@ -117,7 +117,7 @@ impl Replicator {
                     // A recovery may have lost the only reader. If so, add it again, and the next check finds it.
                     Ok(false) => match lost_readers::after_recovery(
                         &self.replication,
-                        self.jobs.outlets.as_deref(),
+                        self.jobs.notifier.as_deref(),
                         checked_mark,
                     )
                     .await
@@ -188,7 +188,7 @@ impl Replicator {
             assignment.place + 1,
             assignment.members
         );
-        Member::new(self.replication.clone(), self.jobs.outlets.clone(), assignment, tasks.clone())
+        Member::new(self.replication.clone(), self.jobs.notifier.clone(), assignment, tasks.clone())
             .start(self.homes.clone(), Arc::clone(&self.backlogs));
         for job in &self.jobs.jobs {
             let seat = Seat::Replicator(self.replication.session().clone(), assignment);
@@ -225,7 +225,7 @@ pub(crate) async fn is_in_use(replication: &Replication) -> Result<bool, Metadat
 
 /// Returns the pause after the given number of failures. It doubles with each failure, within `pauses`.
 fn growing_pause(pauses: &Range<Duration>, failures: u32) -> Duration {
-    pauses.start.saturating_mul(1 << failures.saturating_sub(1).min(20)).min(pauses.end)
+    doubled(pauses.start, failures.saturating_sub(1), pauses.end)
 }
 
 /// Returns the request to ship a version.

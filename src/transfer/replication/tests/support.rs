@@ -355,6 +355,6 @@ pub(super) async fn start_only_disk(
 /// Returns a replicator whose only background job is the janitor.
 pub(crate) fn new_replicator(replication: Replication) -> Replicator {
     let runner = cairn_jobs::Runner::new(replication.metadata().clone());
-    let jobs = ReplicatorJobs { runner, outlets: None, jobs: vec![Arc::new(JanitorJob(replication.clone()))] };
+    let jobs = ReplicatorJobs { runner, notifier: None, jobs: vec![Arc::new(JanitorJob(replication.clone()))] };
     Replicator::new(replication, None, jobs)
 }

@@ -10,9 +10,9 @@ use anyhow::{Context as _, Error, Result, ensure};
 use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::format::EVENTS_FORMAT;
+use cairn_events::limits::TARGETS_MAX;
+use cairn_events::target::{StoredTarget, TargetRow, Targets};
 use cairn_gateway::Gateway;
-use cairn_model::limits::TARGETS_MAX;
-use cairn_model::targets::{StoredTarget, TargetRow, Targets};
 use cairn_model::{Model, unfinished_upgrade};
 use cairn_node::BeforeServing;
 use cairn_runtime::select::select;
@@ -64,7 +64,7 @@ impl NotifyTargets {
         while !matches!(unfinished_upgrade(model, EVENTS_FORMAT).await, Ok(None)) {
             model.context().clock.sleep(UPGRADE_CHECK_PAUSE).await;
         }
-        if let Err(error) = self.store(model.targets()).await {
+        if let Err(error) = self.store(&Targets::of(model)).await {
             tracing::error!("cannot store the targets of MINIO_NOTIFY_*: {error:#}. Restart the server");
         }
     }
@@ -105,7 +105,7 @@ impl BeforeServing for NotifyTargets {
         }
         let (wanted, model) = (self.clone(), gateway.model().clone());
         let Some(advice) = unfinished_upgrade(&model, EVENTS_FORMAT).await? else {
-            return self.store(model.targets()).await.context("cannot store the targets of MINIO_NOTIFY_*");
+            return self.store(&Targets::of(&model)).await.context("cannot store the targets of MINIO_NOTIFY_*");
         };
         if !self.0.is_empty() {
             tracing::warn!("the targets of MINIO_NOTIFY_* need a finished upgrade. {advice}");

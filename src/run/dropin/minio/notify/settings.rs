@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context as _, Error, Result, bail, ensure};
-use cairn_model::targets::{is_target_name, minio_name};
+use cairn_events::target::{is_target_name, minio_name};
 use cairn_targets::{AmqpSettings, Kind, Secret, Settings};
 use cairn_text::text_file;
 

@@ -1,5 +1,5 @@
 //! Follows one feed for one reader: reads pages, delivers changes and moves the cursors, all at the same time. A
-//! [`Courier`] makes the decisions: `versions` has the one that replicates, and `events` the one that notifies.
+//! [`Courier`] makes the decisions: `versions` has the one that replicates, and `cairn-events` the one that notifies.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::limits::{ADVANCE_PAUSE, FEED_PAGE_CHANGES, FEED_TURN};
 use crate::replicator::jobs::Next;
 
 /// Delivers the changes of some lanes of one feed.
-pub(super) trait Courier: Send {
+pub trait Courier: Send {
     /// The result of one delivery.
     type Outcome: Send + 'static;
 
@@ -57,7 +57,7 @@ pub(super) trait Courier: Send {
 
 /// The way in which a turn ends early. Either way the progress is stored first.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ending {
+pub enum Ending {
     /// Reads no further page, and waits until the courier is settled.
     Drain,
     /// Drops the undelivered changes. The next turn begins after this pause, and reads them again.

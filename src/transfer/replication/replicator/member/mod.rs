@@ -4,8 +4,8 @@
 //! from one bucket to one destination.
 
 mod aside;
-mod events;
 mod follow;
+mod notifier;
 mod rounds;
 mod upkeep;
 mod versions;
@@ -26,7 +26,8 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
-use super::Outlets;
+pub use self::follow::{Courier, Ending};
+pub use self::notifier::{Feed, Notifier};
 use super::jobs::{Jobs, Next};
 use super::meter::{Backlogs, Meter, RouteName};
 use super::peers::{PeerCluster, THIS_CLUSTER};
@@ -52,8 +53,7 @@ pub(super) struct Member {
     checked_mark: Mutex<u64>,
     peers: Mutex<BTreeMap<ClusterId, Arc<PeerCluster>>>,
     loads: Semaphore,
-    outlets: Option<Arc<dyn Outlets>>,
-    event_places: events::Places,
+    notifier: Option<Arc<dyn Notifier>>,
 }
 
 /// Names a reader of a bucket's feed in one shard.
@@ -69,7 +69,7 @@ enum Job {
     News(ShardId),
     /// Ships the changes in the feed.
     Follow(ShareReader),
-    /// Sends the events in the feed to a target.
+    /// Lets the notifier send the events in the feed.
     Notify(ShareReader),
     /// Ships the changes that were set aside.
     Aside(ShareReader),
@@ -92,7 +92,7 @@ struct Work {
 impl Member {
     pub(super) fn new(
         replication: Replication,
-        outlets: Option<Arc<dyn Outlets>>,
+        notifier: Option<Arc<dyn Notifier>>,
         assignment: Assignment,
         tasks: Tasks,
     ) -> Arc<Self> {
@@ -103,8 +103,7 @@ impl Member {
             checked_mark: Mutex::default(),
             peers: Mutex::default(),
             loads: Semaphore::new(JOB_LOADS_MAX),
-            event_places: events::Places::default(),
-            outlets,
+            notifier,
             replication,
             assignment,
         })
@@ -215,7 +214,7 @@ impl Member {
             let result = match job {
                 Job::News(shard) => Ok(self.watch_news(shard).await),
                 Job::Follow(name) => Box::pin(versions::take_turn(&self, name, &woken)).await,
-                Job::Notify(name) => Box::pin(events::take_turn(&self, name, &woken)).await,
+                Job::Notify(name) => Box::pin(notifier::take_turn(&self, name, &woken)).await,
                 Job::Aside(name) => Box::pin(aside::scan(&self, name)).await,
                 Job::Mend(name) => Box::pin(upkeep::mend(&self, name)).await,
                 Job::Unused(name) => Box::pin(self.remove_unused(name)).await,

@@ -79,7 +79,7 @@ pub(super) async fn search_due(member: &Arc<Member>) -> Result<Next, SiteError> 
     }
     if member.assignment.is_coordinator() {
         let checked = *member.checked_mark.lock();
-        let checked = after_recovery(&member.replication, member.outlets.as_deref(), checked).await?;
+        let checked = after_recovery(&member.replication, member.notifier.as_deref(), checked).await?;
         *member.checked_mark.lock() = checked;
     }
     Ok(Next::After(DUE_SEARCH_PAUSE))

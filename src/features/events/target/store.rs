@@ -7,22 +7,22 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_catalog::command::{PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::{FindBucket, FindIdentityDocument, ListIdentityDocuments, TypedQuery};
+use cairn_catalog::command::VersionCheck;
+use cairn_catalog::query::FindBucket;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, ReaderKind};
 use cairn_encryption::KeyRing;
 use cairn_http_client::OutboundAllow;
-use cairn_metadata::{MetadataError, OutsidePermit, Route, WriterSession};
+use cairn_metadata::{MetadataClient, MetadataError, OutsidePermit, RootDocuments, Route};
+use cairn_model::Model;
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_runtime::{Context, Instant, boxed};
 use cairn_targets::{Kind, Message, PublishError, Publisher, RedisFormat, Settings, Window};
 use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, Digest128, ShardId};
 use parking_lot::Mutex;
-use tokio::sync::OnceCell;
 
-use crate::ClusterKey;
-use crate::limits::{CATALOG_WAIT_MAX, DIRECT_TARGETS_KEPT_MAX, TARGET_CACHE_TIME, TARGET_NAME_BYTES_MAX, TARGETS_MAX};
+use crate::limits::{DIRECT_TARGETS_KEPT_MAX, TARGET_CACHE_TIME, TARGET_NAME_BYTES_MAX, TARGETS_MAX};
 
 const TARGET_KIND: &str = "target";
 
@@ -97,23 +97,26 @@ impl StoredTarget {
 
 pub struct Targets {
     context: Context,
-    session: WriterSession,
+    metadata: MetadataClient,
+    documents: RootDocuments,
     key: KeyRing,
     outbound_allow: OutboundAllow,
-    root: OnceCell<CanonicalId>,
     stored: Cache,
     direct: Cache,
 }
 
 impl Targets {
-    pub(crate) fn new(
-        context: Context,
-        session: WriterSession,
-        key: &ClusterKey,
-        outbound_allow: OutboundAllow,
-    ) -> Self {
-        let [stored, direct] = [TARGETS_MAX, DIRECT_TARGETS_KEPT_MAX].map(|max| Cache { max, kept: Mutex::default() });
-        Self { context, session, key: key.wrapping("targets"), outbound_allow, root: OnceCell::new(), stored, direct }
+    /// Returns the one instance of this process, which the gateway, the replicator and the admin operations share.
+    pub fn of(model: &Model) -> Arc<Self> {
+        model.shared(|| Self {
+            context: model.context().clone(),
+            metadata: model.metadata().clone(),
+            documents: RootDocuments::new(model.objects().session().clone(), TARGET_KIND),
+            key: model.cluster_key().wrapping("targets"),
+            outbound_allow: model.settings().outbound_allow.clone(),
+            stored: Cache { max: TARGETS_MAX, kept: Mutex::default() },
+            direct: Cache { max: DIRECT_TARGETS_KEPT_MAX, kept: Mutex::default() },
+        })
     }
 
     /// Returns a target as it was at most [`TARGET_CACHE_TIME`] ago. The answer `None` is always current.
@@ -215,29 +218,13 @@ impl Targets {
 
     #[boxed]
     pub async fn read(&self, name: &str) -> Result<Option<StoredTarget>, MetadataError> {
-        let (account, kind) = (self.root_account().await?, TARGET_KIND.to_owned());
-        let query = FindIdentityDocument { account, kind, name: name.to_owned(), ..FindIdentityDocument::default() };
-        match self.ask(query).await {
-            Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(None),
-            row => decode(name.to_owned(), *row?).map(Some),
-        }
+        self.documents.get(name, self.deadline()).await?.map(|row| decode(name.to_owned(), row)).transpose()
     }
 
     #[boxed]
     pub async fn list(&self) -> Result<Vec<StoredTarget>, MetadataError> {
-        let (account, kind, max) = (self.root_account().await?, TARGET_KIND.to_owned(), TARGETS_MAX as u32);
-        let mut query = ListIdentityDocuments { account, kind, max, ..ListIdentityDocuments::default() };
-        let mut all = Vec::new();
-        loop {
-            let page = self.ask(query.clone()).await?;
-            for (name, row) in page.entries {
-                query.after.clone_from(&name);
-                all.push(decode(name, row)?);
-            }
-            if !page.more {
-                return Ok(all);
-            }
-        }
+        let all = self.documents.list(TARGETS_MAX as u32, self.deadline()).await?;
+        all.into_iter().map(|(name, row)| decode(name, row)).collect()
     }
 
     /// Stores a target, unless its row has changed since it was read. The caller has checked the cluster's format.
@@ -252,15 +239,8 @@ impl Targets {
     }
 
     async fn write(&self, stored: &StoredTarget, document: Option<Bytes>) -> Result<(), MetadataError> {
-        let command = PutIdentityDocument {
-            account: self.root_account().await?,
-            kind: TARGET_KIND.to_owned(),
-            name: stored.name.clone(),
-            check: stored.version.map_or(VersionCheck::Absent, VersionCheck::Is),
-            document,
-            ..PutIdentityDocument::default()
-        };
-        self.session.submit(Route::ROOT, command, self.deadline()).await?;
+        let check = stored.version.map_or(VersionCheck::Absent, VersionCheck::Is);
+        self.documents.put(&stored.name, check, document, self.deadline()).await?;
         self.stored.kept.lock().remove(&stored.name);
         Ok(())
     }
@@ -268,11 +248,13 @@ impl Targets {
     /// Returns the names of up to `max` buckets that have a rule or undelivered events for a target.
     #[boxed]
     pub async fn buckets_using(&self, name: &str, max: usize) -> Result<Vec<String>, MetadataError> {
-        let (client, mut names) = (self.session.client(), BTreeMap::new());
+        let client = &self.metadata;
+        let mut names = BTreeMap::new();
         for shard in client.data_shards(self.deadline()).await? {
             for reader in client.readers_of_kind_in(ReaderKind::Notification, shard, None, self.deadline()).await? {
                 if reader.row.name == name && names.len() < max && !names.contains_key(&reader.bucket) {
-                    let bucket = match self.ask(FindBucket { bucket: reader.bucket, ..FindBucket::default() }).await {
+                    let find = FindBucket { bucket: reader.bucket, ..FindBucket::default() };
+                    let bucket = match client.query(Route::ROOT, find, self.deadline()).await {
                         Err(MetadataError::Refused(Refusal::NoSuchBucket)) => "a deleted bucket".to_owned(),
                         found => found?.row.name.to_string(),
                     };
@@ -285,15 +267,7 @@ impl Targets {
 
     #[boxed]
     pub async fn root_account(&self) -> Result<CanonicalId, MetadataError> {
-        let find = || async {
-            let cluster = self.session.client().cluster_row(self.deadline()).await?;
-            cluster.map(|row| row.root_account).ok_or(MetadataError::UnexpectedAnswer { shard: ShardId::ROOT })
-        };
-        self.root.get_or_try_init(find).await.cloned()
-    }
-
-    async fn ask<Q: TypedQuery>(&self, query: Q) -> Result<Q::Answer, MetadataError> {
-        self.session.client().query(Route::ROOT, query, self.deadline()).await
+        self.documents.account(self.deadline()).await
     }
 
     fn deadline(&self) -> Instant {

@@ -1,4 +1,4 @@
-//! Sends the events of a feed to one target. Each lane reads and sends at its own pace, as `event_lane` decides.
+//! Sends the events of a feed to one target. Each lane reads and sends at its own pace, as `lane` decides.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -6,25 +6,35 @@ use std::time::Duration;
 
 use cairn_catalog::command::{AdvanceReader, CursorMove};
 use cairn_catalog::query::{FeedPage, FollowFeed, FollowedChange, ListedReader};
-use cairn_catalog::rows::{FeedPosition, Hold, ReaderKind, ReaderRow, lane_of};
+use cairn_catalog::rows::{FeedPosition, Hold, ReaderRow, lane_of};
 use cairn_metadata::MetadataError;
-use cairn_runtime::{Context, Instant};
-use cairn_types::UnixMillis;
+use cairn_model::Model;
+use cairn_replication::limits::{DISABLED_LOOK_PAUSE, FEED_PAGE_CHANGES};
+use cairn_replication::replicator::{Courier, Ending, Feed, Next, Notifier};
+use cairn_replication::site::SiteError;
+use cairn_runtime::pause::doubled;
+use cairn_runtime::{Context, Instant, boxed};
+use cairn_types::{BucketId, UnixMillis};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Semaphore;
 
-use super::follow::{self, Courier, Ending};
-use super::{Member, ShareReader};
-use crate::limits::{DISABLED_LOOK_PAUSE, EVENT_RETRY_PAUSES, FEED_PAGE_CHANGES, FEEDS_PER_TARGET_MAX};
-use crate::replicator::event_lane::EventLane;
-use crate::replicator::jobs::Next;
-use crate::replicator::{NotTaken, Outlet, growing_pause};
-use crate::site::SiteError;
+use crate::lane::EventLane;
+use crate::limits::{EVENT_RETRY_PAUSES, FEEDS_PER_TARGET_MAX};
+use crate::outlet::{NotTaken, Outlet, Warned};
+use crate::rules::{add_readers, readers_for};
+use crate::source::Source;
+
+/// Gives a replicator the couriers of events.
+pub struct TargetNotifier {
+    model: Model,
+    places: Places,
+    warned: Warned,
+}
 
 /// Limits the feeds that are followed at once, for each group of outlets that is in use.
 #[derive(Default)]
-pub(super) struct Places(Mutex<BTreeMap<String, Weak<Semaphore>>>);
+struct Places(Mutex<BTreeMap<String, Weak<Semaphore>>>);
 
 impl Places {
     fn of(&self, group: String) -> Arc<Semaphore> {
@@ -38,49 +48,60 @@ impl Places {
     }
 }
 
-pub(super) async fn take_turn(member: &Member, name: ShareReader, woken: &Notify) -> Result<Next, SiteError> {
-    let Some(courier) = load(member, name).await? else { return Ok(Next::Done) };
-    let places = member.event_places.of(courier.outlet.group());
-    if let Ok(_place) = places.try_acquire() {
-        return send_unless_paused(member, name, courier, woken).await;
+impl Notifier for TargetNotifier {
+    #[boxed]
+    async fn take_turn(&self, feed: &Feed<'_>) -> Result<Next, SiteError> {
+        let Some(courier) = self.load(feed).await? else { return Ok(Next::Done) };
+        let places = self.places.of(courier.outlet.group());
+        if let Ok(_place) = places.try_acquire() {
+            return self.send_unless_paused(feed, courier).await;
+        }
+        // The cursors and the target may change during the wait.
+        drop(courier);
+        let _place = places.acquire().await;
+        let Some(courier) = self.load(feed).await? else { return Ok(Next::Done) };
+        self.send_unless_paused(feed, courier).await
     }
-    // The cursors and the target may change during the wait.
-    drop(courier);
-    let _place = places.acquire().await;
-    let Some(courier) = load(member, name).await? else { return Ok(Next::Done) };
-    send_unless_paused(member, name, courier, woken).await
+
+    #[boxed]
+    async fn add_lost_readers(&self, bucket: BucketId) -> Result<(), MetadataError> {
+        let Some(source) = Source::find(&self.model, bucket).await? else { return Ok(()) };
+        let rules = source.rules().unwrap_or_default();
+        add_readers(&self.model, readers_for(&source, &rules, rules.present_targets())).await
+    }
 }
 
-/// A turn that has begun is not dropped: it ends within seconds, and a drop would send its last events twice.
-async fn send_unless_paused(
-    member: &Member,
-    name: ShareReader,
-    courier: EventCourier,
-    woken: &Notify,
-) -> Result<Next, SiteError> {
-    if courier.outlet.is_held().await || member.replication.host.is_paused(courier.outlet.owner()).await? {
-        return Ok(Next::After(DISABLED_LOOK_PAUSE));
+impl TargetNotifier {
+    pub fn new(model: Model) -> Self {
+        Self { model, places: Places::default(), warned: Warned::default() }
     }
-    Ok(follow::take_turn(member, name, courier, woken).await?)
-}
 
-/// Returns `None` if this member has nothing to send.
-async fn load(member: &Member, name: ShareReader) -> Result<Option<EventCourier>, MetadataError> {
-    let Some(outlets) = &member.outlets else { return Ok(None) };
-    let Some(reader) = member.reader(ReaderKind::Notification, name).await? else { return Ok(None) };
-    let lanes = member.assignment.lanes(name.route.bucket);
-    if lanes.iter().all(|lane| reader.row.cursor(*lane) >= reader.head) {
-        return Ok(None);
+    /// A turn that has begun is not dropped: it ends within seconds, and a drop would send its last events twice.
+    async fn send_unless_paused(&self, feed: &Feed<'_>, courier: EventCourier) -> Result<Next, SiteError> {
+        if courier.outlet.is_held().await || self.model.replication().host.is_paused(courier.outlet.owner()).await? {
+            return Ok(Next::After(DISABLED_LOOK_PAUSE));
+        }
+        Ok(feed.follow(courier).await?)
     }
-    let _permit = member.loads.acquire().await;
-    // After a recovery, the root shard may lack the newest rules. Every page would then end the turn at once.
-    let outlet = outlets.open(&reader).await?.filter(|outlet| outlet.config_version() >= reader.config_version);
-    Ok(outlet.map(|outlet| EventCourier::new(member.replication.context.clone(), outlet, reader, &lanes)))
+
+    /// Returns `None` if this replicator has nothing to send.
+    async fn load(&self, feed: &Feed<'_>) -> Result<Option<EventCourier>, MetadataError> {
+        let Some(reader) = feed.reader().await? else { return Ok(None) };
+        let lanes = feed.lanes();
+        if lanes.iter().all(|lane| reader.row.cursor(*lane) >= reader.head) {
+            return Ok(None);
+        }
+        let _permit = feed.load_permit().await;
+        let outlet = Outlet::open(&self.model, &reader, &self.warned).await?;
+        // After a recovery, the root shard may lack the newest rules. Every page would then end the turn at once.
+        let outlet = outlet.filter(|outlet| outlet.config_version() >= reader.config_version);
+        Ok(outlet.map(|outlet| EventCourier::new(self.model.context().clone(), outlet, reader, &lanes)))
+    }
 }
 
 struct EventCourier {
     context: Context,
-    outlet: Arc<dyn Outlet>,
+    outlet: Arc<Outlet>,
     lanes: BTreeMap<u8, EventLane>,
     /// The cursors and holds that the shard has.
     stored: ReaderRow,
@@ -98,7 +119,7 @@ struct Sent {
 }
 
 impl EventCourier {
-    fn new(context: Context, outlet: Arc<dyn Outlet>, reader: ListedReader, lanes: &[u8]) -> Self {
+    fn new(context: Context, outlet: Arc<Outlet>, reader: ListedReader, lanes: &[u8]) -> Self {
         // A time that is too far ahead comes from a replicator with a wrong clock.
         let now = context.clock.wall();
         let is_valid =
@@ -171,7 +192,8 @@ impl Courier for EventCourier {
                 // The lane goes back to the refused event, so the page that is being read would leave a hole.
                 self.reading.retain(|number| *number != sent.lane);
                 let hold = lane.refused(&sent.batch, refusal);
-                let millis = growing_pause(&EVENT_RETRY_PAUSES, hold.attempts).as_millis() as u64;
+                let pause = doubled(EVENT_RETRY_PAUSES.start, hold.attempts.saturating_sub(1), EVENT_RETRY_PAUSES.end);
+                let millis = pause.as_millis() as u64;
                 hold.next_try = UnixMillis(clock.wall().0 + millis - entropy.below(millis / 4));
                 hold.settings = self.outlet.settings();
             }

@@ -13,10 +13,10 @@ use cairn_catalog::rows::{FeedPosition, FeedRow, Hold};
 use cairn_types::UnixMillis;
 use cairn_types::planted::Bug;
 
-use super::outlet::NotTaken;
 use crate::limits::{EVENT_BATCH_MAX, EVENTS_PER_LANE_MAX};
+use crate::outlet::NotTaken;
 
-pub(super) struct EventLane {
+pub(crate) struct EventLane {
     /// The lane was read up to this position.
     read: FeedPosition,
     /// The events that are not in a batch yet.
@@ -29,33 +29,33 @@ pub(super) struct EventLane {
 }
 
 impl EventLane {
-    pub(super) fn new(cursor: FeedPosition, hold: Option<Hold>) -> Self {
+    pub(crate) fn new(cursor: FeedPosition, hold: Option<Hold>) -> Self {
         Self { read: cursor, waiting: VecDeque::new(), cursors: VecDeque::new(), batch_max: 1, hold }
     }
 
-    pub(super) fn read_position(&self) -> FeedPosition {
+    pub(crate) fn read_position(&self) -> FeedPosition {
         self.read
     }
 
-    pub(super) fn may_read(&self, now: UnixMillis) -> bool {
+    pub(crate) fn may_read(&self, now: UnixMillis) -> bool {
         self.waiting.len() < EVENTS_PER_LANE_MAX && self.hold.as_ref().is_none_or(|hold| hold.next_try <= now)
     }
 
     /// Returns the position up to which all events are acknowledged.
-    pub(super) fn cursor(&self) -> FeedPosition {
+    pub(crate) fn cursor(&self) -> FeedPosition {
         self.cursors.front().copied().filter(|_| !Bug::CursorBeforeEvent.is_planted()).unwrap_or(self.read)
     }
 
-    pub(super) fn hold(&self) -> Option<&Hold> {
+    pub(crate) fn hold(&self) -> Option<&Hold> {
         self.hold.as_ref().filter(|hold| hold.position > self.cursor())
     }
 
-    pub(super) fn is_sending(&self) -> bool {
+    pub(crate) fn is_sending(&self) -> bool {
         self.cursors.len() > self.waiting.len()
     }
 
     /// Takes the lane's next change, unless it was read before.
-    pub(super) fn add(&mut self, change: FollowedChange, is_wanted: impl FnOnce(&FeedRow) -> bool) {
+    pub(crate) fn add(&mut self, change: FollowedChange, is_wanted: impl FnOnce(&FeedRow) -> bool) {
         if change.position <= self.read {
             return;
         }
@@ -67,11 +67,11 @@ impl EventLane {
     }
 
     /// Notes that the lane has no further change up to `position`.
-    pub(super) fn reach(&mut self, position: FeedPosition) {
+    pub(crate) fn reach(&mut self, position: FeedPosition) {
         self.read = self.read.max(position);
     }
 
-    pub(super) fn next_batch(&mut self) -> Option<Vec<FollowedChange>> {
+    pub(crate) fn next_batch(&mut self) -> Option<Vec<FollowedChange>> {
         if self.is_sending() {
             return None;
         }
@@ -86,7 +86,7 @@ impl EventLane {
     }
 
     /// Notes that the target has taken the batch, except for the `unsent` events at its end.
-    pub(super) fn taken(&mut self, unsent: &[FollowedChange]) {
+    pub(crate) fn taken(&mut self, unsent: &[FollowedChange]) {
         unsent.iter().rev().for_each(|change| self.waiting.push_front(change.clone()));
         let count = self.cursors.len() - self.waiting.len();
         self.cursors.drain(..count);
@@ -97,7 +97,7 @@ impl EventLane {
     }
 
     /// Holds the lane at the refused event of `batch`. The caller sets the time of the next attempt.
-    pub(super) fn refused(&mut self, batch: &[FollowedChange], refusal: NotTaken) -> &mut Hold {
+    pub(crate) fn refused(&mut self, batch: &[FollowedChange], refusal: NotTaken) -> &mut Hold {
         let index = refusal.index.min(batch.len() - 1);
         let FollowedChange { position, row, .. } = &batch[index];
         if Bug::RetryOvertaken.is_planted() && !self.waiting.is_empty() {
