@@ -10,6 +10,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cairn_catalog::query::{BodyRange, LookupTarget};
@@ -18,6 +19,7 @@ use cairn_encryption::PartSalt;
 use cairn_objects::{ObjectError, PutRequest, ReadRequest, StageTarget};
 use cairn_policy::{Acl, ConditionKey, Connection, Fact, Principal, RequestContext, ServiceCaller, Value, Values};
 use cairn_runtime::boxed;
+use cairn_runtime::pause::doubled;
 use cairn_s3::address::Namespace;
 use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -105,7 +107,7 @@ impl Deliverer {
             attempts += 1;
             match outcome.map_err(|error| unavailable(&error))? {
                 Err(error) if error.code.status().is_server_error() && attempts < DELIVERY_ATTEMPTS_MAX => {
-                    clock.sleep(DELIVERY_PAUSE * (1 << (attempts - 1))).await;
+                    clock.sleep(doubled(DELIVERY_PAUSE, attempts - 1, Duration::MAX)).await;
                 }
                 outcome => return outcome,
             }

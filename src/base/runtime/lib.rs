@@ -21,6 +21,7 @@ pub mod joiner;
 pub mod kv;
 pub mod limits;
 pub mod net;
+pub mod pause;
 pub mod permits;
 pub mod production;
 pub mod select;

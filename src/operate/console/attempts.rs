@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use cairn_runtime::Instant;
+use cairn_runtime::pause::doubled;
 use parking_lot::Mutex;
 
 use crate::limits::{ADDRESSES_MAX, FAILURE_WAIT_MAX, FAILURES_KEPT, FREE_FAILURES};
@@ -33,7 +34,7 @@ impl Attempts {
         let known = all.get(&network).copied().filter(|failures| now < failures.last + FAILURES_KEPT);
         let Failures { count, last } = known.unwrap_or(Failures { count: 0, last: now });
         if let Some(doublings) = count.checked_sub(FREE_FAILURES) {
-            let end = last + Duration::from_secs(2_u64.saturating_pow(doublings)).min(FAILURE_WAIT_MAX);
+            let end = last + doubled(Duration::from_secs(1), doublings, FAILURE_WAIT_MAX);
             if now < end {
                 return Err(end - now);
             }

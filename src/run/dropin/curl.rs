@@ -16,6 +16,7 @@ use cairn_http_client::{
 use cairn_process::run_client;
 use cairn_runtime::Context;
 use cairn_runtime::clock::Elapsed;
+use cairn_runtime::pause::doubled;
 use cairn_text::output::printable;
 use clap::Parser;
 use http::{Method, Request, Response, Uri, header};
@@ -26,6 +27,7 @@ const HTTP_ERROR: u8 = 22;
 const TIMED_OUT: u8 = 28;
 
 const REDIRECTS_MAX: usize = 50;
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(512);
 const STATUS_VARIABLE: &str = "%{http_code}";
 
 /// Cairn's small curl, for health checks
@@ -125,7 +127,7 @@ impl Curl {
                 write!(io::stdout(), "{}", text.replace(STATUS_VARIABLE, &format!("{status:03}")))?;
                 return result.map(drop);
             }
-            let doubling = Duration::from_secs(1 << retries.min(9));
+            let doubling = doubled(Duration::from_secs(1), retries, RETRY_PAUSE_MAX);
             context.clock.sleep(positive(self.retry_delay).unwrap_or(doubling)).await;
             retries += 1;
         }

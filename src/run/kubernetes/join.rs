@@ -15,6 +15,7 @@ use cairn_metadata::{MetadataClient, RemoteMetadata};
 use cairn_node::Trust;
 use cairn_node::register;
 use cairn_rpc::{Peer, Transport};
+use cairn_runtime::pause::doubled;
 use cairn_runtime::production::stop_requested;
 use cairn_runtime::select::select;
 use cairn_runtime::{Context, Instant};
@@ -162,7 +163,7 @@ impl Joiner {
 
 /// Returns the pause after a failure. `last` is the previous pause; `None` after the first failure.
 fn next_pause(last: Option<Duration>) -> Duration {
-    last.map_or(FAILURE_PAUSE_MIN, |last| (2 * last).min(FAILURE_PAUSE_MAX))
+    last.map_or(FAILURE_PAUSE_MIN, |last| doubled(last, 1, FAILURE_PAUSE_MAX))
 }
 
 /// Returns the state of the newest node with this name. Older nodes with the same name may be left over from a failed

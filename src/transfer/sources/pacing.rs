@@ -9,6 +9,7 @@ use std::time::Duration;
 use cairn_remotes::limits::RETRY_PAUSES;
 use cairn_remotes::throttle::{Rates, Throttle};
 use cairn_remotes::{Breaker, Extent, ListQuery, ObjectHead, ObjectName, Versions};
+use cairn_runtime::pause::doubled;
 use cairn_runtime::{Clock, Instant, boxed};
 use cairn_s3::acl::AccessControlPolicy;
 use cairn_types::s3::Retention;
@@ -207,7 +208,7 @@ impl Slowdown {
     fn note_throttled(&self, began: Instant) {
         let mut state = self.state.lock();
         if state.widened < Some(began) {
-            *state = Gap { gap: (state.gap * 2).clamp(GAP_FIRST, GAP_MAX), widened: Some(self.clock.now()) };
+            *state = Gap { gap: doubled(state.gap, 1, GAP_MAX).max(GAP_FIRST), widened: Some(self.clock.now()) };
         }
     }
 

@@ -30,6 +30,7 @@ use cairn_model::Model;
 use cairn_model::admin::AdminError;
 use cairn_model::delivery::Deliverer;
 use cairn_model::other_regions::OtherRegions;
+use cairn_runtime::pause::doubled;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Clock, boxed};
 use cairn_sources::SourceAddress;
@@ -258,5 +259,5 @@ impl From<ProofError> for Halt {
 
 /// Returns the pause after this many failures in a row.
 fn retry_pause(failures: u32) -> Duration {
-    RETRY_PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1))).min(RETRY_PAUSE_MAX)
+    doubled(RETRY_PAUSE_FIRST, failures.saturating_sub(1), RETRY_PAUSE_MAX)
 }

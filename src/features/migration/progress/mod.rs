@@ -20,6 +20,7 @@ use cairn_model::Model;
 use cairn_model::buckets::{Migration, Phase};
 use cairn_remotes::Volume;
 use cairn_runtime::boxed;
+use cairn_runtime::pause::doubled;
 use cairn_types::record::Record;
 use cairn_types::{BucketId, UnixMillis};
 
@@ -357,7 +358,7 @@ fn json_of(summary: &Summary) -> Bytes {
 }
 
 fn pause_after(pass: Duration, idle_passes: u32) -> Duration {
-    let shortest = PASS_PAUSE_MIN * (1 << idle_passes.min(PASS_PAUSE_DOUBLINGS_MAX));
+    let shortest = doubled(PASS_PAUSE_MIN, idle_passes.min(PASS_PAUSE_DOUBLINGS_MAX), PASS_PAUSE_MAX);
     pass.saturating_mul(PASS_PAUSE_FACTOR).clamp(shortest, PASS_PAUSE_MAX)
 }
 

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use cairn_runtime::limits::DURABLE_WAIT_MAX;
+use cairn_runtime::pause::doubled;
 use cairn_runtime::{Entropy, Instant};
 use cairn_types::ShardId;
 
@@ -112,7 +113,7 @@ impl Attempts {
             return Duration::ZERO;
         }
         let pause = self.pause;
-        self.pause = (self.pause * 2).min(RETRY_PAUSE_MAX);
+        self.pause = doubled(pause, 1, RETRY_PAUSE_MAX);
         let half = u64::try_from(pause.as_micros() / 2).unwrap_or(u64::MAX);
         Duration::from_micros(half + entropy.below(half.max(1)))
     }

@@ -22,6 +22,7 @@ use std::time::Duration;
 use cairn_catalog::format::QUOTA_FORMAT;
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{Amount, QuotaHolder, Shortfall};
+use cairn_runtime::pause::doubled;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, CanonicalId, ShardId};
 use futures::future::try_join_all;
@@ -175,7 +176,7 @@ async fn prepared(session: &WriterSession, survey: Survey) -> Result<Survey, Met
 
 /// Waits for a random, growing time, so that two gateways stop overtaking each other's divisions.
 async fn pause(client: &MetadataClient, attempt: u32) {
-    let longest = DIVISION_PAUSE_FIRST.saturating_mul(2u32.saturating_pow(attempt)).min(DIVISION_PAUSE_MAX);
+    let longest = doubled(DIVISION_PAUSE_FIRST, attempt, DIVISION_PAUSE_MAX);
     let context = client.context();
     context.clock.sleep(Duration::from_micros(context.entropy.below(longest.as_micros() as u64))).await;
 }

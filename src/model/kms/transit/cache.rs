@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cairn_encryption::WrappingKey;
 use cairn_runtime::collections::FixedMap;
+use cairn_runtime::pause::doubled;
 use cairn_runtime::{Context, Instant, OnExit, watch};
 use futures::future::{BoxFuture, select};
 use parking_lot::Mutex;
@@ -123,7 +124,7 @@ impl MaterialCache {
                 Err(error) => {
                     state.send_modify(|state| note_failure(state, &id.key, error, clock.now()));
                     clock.sleep(retry.min(interval)).await;
-                    retry = (retry * 2).min(*TRANSIT_RETRY_PAUSES.end());
+                    retry = doubled(retry, 1, *TRANSIT_RETRY_PAUSES.end());
                 }
             }
             let mut entries = self.entries.lock();

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use cairn_metadata::MetadataError;
 use cairn_placement::ClusterMap;
+use cairn_runtime::pause::doubled;
 use cairn_runtime::watch;
 use cairn_storage::DiskStatus;
 use cairn_types::planted::Bug;
@@ -138,7 +139,7 @@ impl Filler {
             if is_regular {
                 regular_at = clock.now() + AUDIT_INTERVAL.max((clock.now() - began) * AUDIT_PAUSE_FACTOR);
             }
-            pause = (2 * pause).clamp(AUDIT_RETRY_MIN, AUDIT_RETRY_MAX);
+            pause = doubled(pause, 1, AUDIT_RETRY_MAX).max(AUDIT_RETRY_MIN);
         }
     }
 
