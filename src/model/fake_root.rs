@@ -30,6 +30,7 @@ use http::{Request, Response};
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 
+use crate::ldap::{DirectoryClient, DirectoryError, DirectorySettings, Entry, Inquiry};
 use crate::other_regions::{Heard, OtherRegions};
 use crate::{ClusterKey, Components, MakeLink, Model, ModelSettings};
 
@@ -85,7 +86,29 @@ pub async fn model_without_disks(
     let cluster_key = ClusterKey::generate(&context.entropy);
     let cluster_key = ClusterKey::parse(&cluster_key, context.entropy.clone()).expect("a valid key");
     let settings = ModelSettings::new("us-east-1");
-    Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, link)
+    Model::new(Components { context: context.clone(), cluster, objects, cluster_key }, settings, link, no_directory)
+}
+
+/// Returns the client of a cluster without an LDAP directory.
+pub fn no_directory(_: &Context, _: &ClusterKey) -> Box<dyn DirectoryClient> {
+    Box::new(NoDirectory)
+}
+
+struct NoDirectory;
+
+#[async_trait]
+impl DirectoryClient for NoDirectory {
+    fn wrap_password(&self, _: &DirectorySettings, _: &str) -> Bytes {
+        unreachable!("no directory is set")
+    }
+
+    async fn ask(&self, _: &DirectorySettings, _: Inquiry<'_>) -> Result<Option<Entry>, DirectoryError> {
+        unreachable!("no directory is set")
+    }
+
+    async fn probe(&self, _: &DirectorySettings, _: &str) -> Result<(), DirectoryError> {
+        unreachable!("no directory is set")
+    }
 }
 
 /// A cluster without linked regions.

@@ -1,7 +1,7 @@
 //! Users, groups, roles and policies, and three doors to them: IAM, STS, and the admin calls of MinIO's tools.
 //!
 //! [`store`] has the rules. The doors only read requests, check rights and write answers. `cairn-admin` is a fourth
-//! door.
+//! door. [`ldap`] is the client of the cluster's directory.
 //!
 //! # Invariants
 //! A change is one command of the root shard, so no race leaves a name dangling. STS writes nothing. No call makes an
@@ -15,13 +15,14 @@
 //! [`limits`].
 //!
 //! # Not here
-//! Signatures (`cairn-gateway`), decisions (`cairn-policy`), tokens and the LDAP client (`cairn-model`).
+//! Signatures (`cairn-gateway`), decisions (`cairn-policy`), tokens and the cache of identities (`cairn-model`).
 
 mod api;
 mod bucket_policy;
 mod call;
 pub mod explain;
 mod json_text;
+pub mod ldap;
 pub mod limits;
 pub mod minio;
 mod oidc;

@@ -63,6 +63,22 @@ pub const SESSION_POLICY_CHARACTERS_MAX: usize = 2_048;
 /// Longest LDAP login name. It is part of the token.
 pub const LDAP_NAME_BYTES_MAX: usize = 256;
 
+/// Longest call to the LDAP directory, with the wait for a place.
+pub const LDAP_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Time after which a call also tries the next LDAP server, or the next address of a server.
+pub const LDAP_SERVER_WAIT: Duration = Duration::from_secs(2);
+/// Maximum number of URLs of the directory. One call can have a connection to each of their addresses.
+pub const LDAP_SERVERS_MAX: usize = 8;
+/// Servers that may refuse the password for searches in one call. One server can be out of date. Each further refusal
+/// would count for a lock-out, which stops all sign-ins.
+pub const LDAP_REFUSED_BINDS_MAX: usize = 2;
+/// Groups whose outer groups one search asks for. With 100 bytes for each, the filter stays near 10 KB.
+pub const LDAP_GROUPS_PER_SEARCH: usize = 100;
+/// Maximum number of sign-ins that one gateway has in flight at the directory. As many other calls can run.
+pub const LDAP_CALLS_MAX: usize = 16;
+/// Maximum number of groups of an LDAP user. One query to the catalog takes the user and all groups.
+pub const LDAP_GROUPS_MAX: i32 = 999;
+
 pub const WEB_TOKEN_BYTES_MAX: usize = 20_000;
 /// A provider's clock may be this far ahead.
 pub const WEB_TOKEN_LEEWAY: Duration = Duration::from_secs(60);

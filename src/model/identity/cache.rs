@@ -21,7 +21,7 @@ use super::lookup::{Finder, LookupError, Subject};
 use super::token::TokenKey;
 use crate::accounts::Accounts;
 use crate::cluster_key::ClusterKey;
-use crate::ldap::Directory;
+use crate::ldap::{Directory, MakeDirectoryClient};
 use crate::limits::{
     ACCESS_KEY_BYTES_MAX, IDENTITIES_KEPT_MAX, IDENTITY_FIRST_WAIT_MAX, IDENTITY_FRESH_MAX, IDENTITY_REFRESH,
     IDENTITY_STALE_MAX, IDENTITY_WAIT_MAX, UNKNOWN_KEY_KEPT_MAX, UNKNOWN_KEYS_MAX,
@@ -63,8 +63,14 @@ struct Kept {
 }
 
 impl Identities {
-    pub(crate) fn new(context: Context, metadata: MetadataClient, key: Arc<ClusterKey>, cluster: ClusterId) -> Self {
-        let directory = Directory::new(context.clone(), metadata.clone(), &key);
+    pub(crate) fn new(
+        context: Context,
+        metadata: MetadataClient,
+        key: Arc<ClusterKey>,
+        cluster: ClusterId,
+        make_client: MakeDirectoryClient,
+    ) -> Self {
+        let directory = Directory::new(context.clone(), metadata.clone(), make_client(&context, &key));
         Self(Arc::new(Shared {
             accounts: Accounts::new(context.clone(), metadata.clone()),
             context,

@@ -1,14 +1,16 @@
 //! Operations on the LDAP directory. A cluster has one, because a sign-in names no account.
 
 use cairn_catalog::format::LDAP_SERVERS_FORMAT;
+use cairn_iam::ldap::is_filter;
+use cairn_iam::limits::LDAP_SERVERS_MAX;
 use cairn_iam::store::HolderKind::Ldap;
 use cairn_iam::store::{Transaction, check_authority};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, Perform, PolicyName};
 use cairn_model::identity::documents::DIRECTORY_KIND;
 use cairn_model::identity::draw_id;
-use cairn_model::ldap::{DirectorySettings, Entry, Inquiry, is_filter};
-use cairn_model::limits::{LDAP_RECHECK_MAX, LDAP_SERVERS_MAX};
+use cairn_model::ldap::{DirectorySettings, Entry, Inquiry};
+use cairn_model::limits::LDAP_RECHECK_MAX;
 use cairn_model::unfinished_upgrade;
 use cairn_policy::IdentityPolicy;
 use cairn_runtime::boxed;
@@ -79,12 +81,8 @@ async fn directory(by: &Administrator) -> Result<(DirectorySettings, Transaction
 
 async fn find(by: &Administrator, settings: &DirectorySettings, inquiry: Inquiry<'_>) -> Result<Entry, AdminError> {
     let (Inquiry::Name(name) | Inquiry::User(name) | Inquiry::SignIn { user_name: name, .. }) = inquiry;
-    by.model
-        .identities()
-        .directory()
-        .ask(settings, inquiry)
-        .await?
-        .ok_or_else(|| AdminError::NotFound(Ldap.entity(name)))
+    let client = by.model.identities().directory().client();
+    client.ask(settings, inquiry).await?.ok_or_else(|| AdminError::NotFound(Ldap.entity(name)))
 }
 
 /// Checks that the directory takes the password and shows both bases.
@@ -173,7 +171,7 @@ impl Perform for SetLdap {
             ..DirectorySettings::default()
         };
         settings.wrapped_password =
-            by.model.identities().directory().wrap_password(&settings, self.bind_password.expose());
+            by.model.identities().directory().client().wrap_password(&settings, self.bind_password.expose());
         find_bases(by, &settings).await?;
         store_settings(by, Some(settings)).await?;
         ShowLdap {}.perform(by).await
@@ -298,8 +296,8 @@ async fn failing_servers(by: &Administrator, settings: &DirectorySettings) -> Ve
     if urls.len() == 1 {
         return Vec::new();
     }
-    let directory = by.model.identities().directory();
-    let probes: Vec<_> = urls.iter().map(|url| directory.probe(settings, url)).collect();
+    let client = by.model.identities().directory().client();
+    let probes: Vec<_> = urls.iter().map(|url| client.probe(settings, url)).collect();
     let answers = futures::future::join_all(probes).await;
     urls.iter().zip(answers).filter_map(|(url, answer)| Some(format!("{url}: {}", answer.err()?))).collect()
 }

@@ -25,7 +25,7 @@ impl Sts<'_> {
         let settings: DirectorySettings =
             settings.ok_or_else(|| denied("There is no directory: see `cairn admin ldap set`"))?;
         let directory = model.identities().directory();
-        let entry = directory.ask(&settings, Inquiry::SignIn { user_name, password }).await;
+        let entry = directory.client().ask(&settings, Inquiry::SignIn { user_name, password }).await;
         let entry = entry.inspect_err(|error| tracing::warn!(%error, "an LDAP user cannot sign in"));
         let entry = entry.map_err(AdminError::from)?.ok_or_else(|| denied("The user name or the password is wrong"))?;
 

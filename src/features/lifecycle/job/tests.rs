@@ -12,6 +12,7 @@ use cairn_catalog::query::{BucketUsage, FindBucket, VersionCursor};
 use cairn_catalog::rows::{BodyFacts, BucketAddress, BucketSettings, ObjectLock, ReaderId, Replica, Retentions};
 use cairn_jobs::{Job, Pass};
 use cairn_metadata::{HostCall, LogIdRecord, NewBucket, Route, create_bucket, set_bucket_document};
+use cairn_model::fake_root::no_directory;
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
 use cairn_placement::{ClassHome, ClassMapping, ClusterMap};
@@ -92,7 +93,7 @@ impl Cluster {
         let objects = Objects::new(context.clone(), base.another_session().await, disks, settings);
         let cluster_key = ClusterKey::parse(&ClusterKey::generate(&context.entropy), context.entropy.clone()).unwrap();
         let components = Components { context, cluster: cluster_id(1), objects, cluster_key };
-        let model = Model::new(components, ModelSettings::new("test"), http_link);
+        let model = Model::new(components, ModelSettings::new("test"), http_link, no_directory);
         let regions = Arc::new(LinkedRegions::new(model.clone()));
         let logs = super::BucketLogs::new(model.clone(), regions.clone());
         Self { base, shard_clock, job_clock, job: WalkJob::new(model, regions, logs) }

@@ -16,12 +16,16 @@ use cairn_types::{ClusterId, UnixMillis};
 use super::super::token::{KeySource, Source, Token};
 use super::Identities;
 use crate::cluster_key::{ClusterKey, SecretOwner};
-use crate::fake_root::FakeRoot;
+use crate::fake_root::{FakeRoot, no_directory};
 
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
 fn key(context: &Context) -> Arc<ClusterKey> {
     Arc::new(ClusterKey::parse(KEY, context.entropy.clone()).unwrap())
+}
+
+fn new_cache(context: &Context, root: &FakeRoot) -> Identities {
+    Identities::new(context.clone(), root.client(context), key(context), ClusterId::default(), no_directory)
 }
 
 fn wrapped(context: &Context) -> Bytes {
@@ -53,7 +57,7 @@ async fn code(identities: &Identities) -> Option<S3ErrorCode> {
 /// Returns a cache that already holds one key, and its root shard.
 async fn in_use(context: &Context) -> (Identities, FakeRoot) {
     let root = FakeRoot::new(knows(AccessKeyRow { wrapped_secret: wrapped(context), ..AccessKeyRow::default() }));
-    let identities = Identities::new(context.clone(), root.client(context), key(context), ClusterId::default());
+    let identities = new_cache(context, &root);
     assert_eq!(code(&identities).await, None);
     (identities, root)
 }
@@ -73,8 +77,7 @@ fn a_key_with_an_unreadable_policy_cannot_be_used() {
         let readable = r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:*","Resource":"*"}}"#;
         for (policy, wanted) in [(readable, None), ("", Some(S3ErrorCode::InternalError))] {
             let root = FakeRoot::new(knows_with(row.clone(), policy));
-            let identities =
-                Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
+            let identities = new_cache(&context, &root);
             let found = identities.find("AK").await;
             assert_eq!(found.as_ref().err().map(|error| error.code), wanted, "{policy}");
             assert!(found.is_err() || found.is_ok_and(|identity| identity.permissions().policies.len() == 1));
@@ -159,7 +162,7 @@ fn cached_identities_work_for_a_minute_without_the_root_shard() {
 fn an_unknown_key_is_looked_up_once_in_five_seconds() {
     sim::run(4, |context| async move {
         let root = FakeRoot::new(knows_nobody);
-        let identities = Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
+        let identities = new_cache(&context, &root);
         for _ in 0..1_000 {
             assert_eq!(code(&identities).await, Some(S3ErrorCode::InvalidAccessKeyId));
         }
@@ -179,7 +182,7 @@ fn a_secret_wrapped_with_another_cluster_key_is_an_internal_error() {
         let wrapped_secret =
             other.wrap(SecretOwner::of_row("AK", &AccessKeyRow::default()), &SecretKey::new("secret".to_owned()));
         let root = FakeRoot::new(knows(AccessKeyRow { wrapped_secret, ..AccessKeyRow::default() }));
-        let identities = Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
+        let identities = new_cache(&context, &root);
         assert_eq!(code(&identities).await, Some(S3ErrorCode::InternalError));
     });
 }
@@ -199,8 +202,7 @@ fn inactive_keys_and_bad_session_tokens_are_refused() {
             (&temporary, Some("t"), 1_000, Some(S3ErrorCode::ExpiredToken)),
         ] {
             let root = FakeRoot::new(knows(row.clone()));
-            let identities =
-                Identities::new(context.clone(), root.client(&context), key(&context), ClusterId::default());
+            let identities = new_cache(&context, &root);
             let identity = identities.find("AK").await.unwrap();
             let admitted = identity.check_usable(token, UnixMillis(now));
             assert_eq!(admitted.err().map(|error| error.code), expected, "{token:?} at {now}");

@@ -1,37 +1,28 @@
-//! The LDAP directory of the cluster: checks passwords, and keeps the groups of its users for some minutes.
+//! The users of the cluster's LDAP directory: keeps their groups for some minutes, for the cache of identities.
+//! `cairn-iam` speaks the protocol, behind [`DirectoryClient`].
 //!
 //! # Invariants
-//! A user's groups are never used for longer than [`LDAP_STALE_MAX`] after the directory named them. A password is in
-//! no error (X5).
+//! A user's groups are never used for longer than [`LDAP_STALE_MAX`] after the directory named them.
 
-mod connection;
-mod servers;
-
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_catalog::query::FindIdentityDocument;
 use cairn_catalog::reply::Refusal;
-use cairn_encryption::KeyRing;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::collections::FixedMap;
 use cairn_runtime::{Context, Instant, OnExit, boxed};
 use cairn_types::record::{Record, record};
 use cairn_types::{CanonicalId, ShardId};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
-use zeroize::Zeroizing;
 
-use self::connection::Call;
-pub use self::connection::{Entry, Inquiry, Memberships, is_filter};
-use self::servers::Servers;
 use crate::ClusterKey;
 use crate::identity::DirectorySource;
 use crate::identity::documents::DIRECTORY_KIND;
-use crate::limits::{
-    LDAP_CALLS_MAX, LDAP_RETRY_PAUSE, LDAP_SERVER_WAIT, LDAP_STALE_MAX, LDAP_USERS_KEPT_MAX, LDAP_WAIT_MAX,
-};
+use crate::limits::{LDAP_RETRY_PAUSE, LDAP_STALE_MAX, LDAP_USERS_KEPT_MAX};
 
 record! {
     pub struct DirectorySettings {
@@ -71,7 +62,69 @@ impl DirectorySettings {
 
 #[derive(Debug, thiserror::Error)]
 #[error("the LDAP directory failed: {0}")]
-pub struct DirectoryError(String);
+pub struct DirectoryError(pub String);
+
+/// Has no `Debug`, so that the password is never logged.
+#[derive(Clone, Copy)]
+pub enum Inquiry<'a> {
+    /// Finds the entry with a distinguished name, without its groups.
+    Name(&'a str),
+    /// Finds the user with a login name.
+    User(&'a str),
+    SignIn {
+        user_name: &'a str,
+        password: &'a str,
+    },
+}
+
+/// Distinguished names as the directory spells them, but in lower case.
+#[derive(Default)]
+pub struct Entry {
+    pub dn: String,
+    pub groups: Vec<String>,
+    /// The groups that contain one of `groups`, at any depth.
+    pub outer_groups: Vec<String>,
+    /// The URLs of other servers that the searches were referred to. Cairn does not follow them.
+    pub references: BTreeSet<String>,
+    /// The login name as the directory stores it. Many typed spellings find one user, so they must decide nothing.
+    pub user_name: String,
+}
+
+impl Entry {
+    /// Returns the names of the entry and of its groups.
+    pub fn names(&self) -> Vec<String> {
+        std::iter::once(&self.dn).chain(&self.groups).cloned().collect()
+    }
+
+    pub fn memberships(&self) -> Memberships {
+        Memberships { direct: self.names(), outer_groups: self.outer_groups.clone() }
+    }
+}
+
+/// The distinguished names whose policies apply to a user. Empty if the user has left the directory.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Memberships {
+    /// The user and its groups.
+    pub(crate) direct: Vec<String>,
+    /// Only the `Deny` statements of these groups apply.
+    pub(crate) outer_groups: Vec<String>,
+}
+
+/// Calls the servers of the directory. A password is in no error (X5).
+#[async_trait]
+pub trait DirectoryClient: Send + Sync {
+    /// Encrypts the password for searches. It opens only together with the URLs and the name in `settings`.
+    fn wrap_password(&self, settings: &DirectorySettings, password: &str) -> Bytes;
+
+    /// Calls the directory over a new connection. Returns `None` if there is no such entry, or the password is wrong.
+    async fn ask(&self, settings: &DirectorySettings, inquiry: Inquiry<'_>) -> Result<Option<Entry>, DirectoryError>;
+
+    /// Checks that the server `url` takes the password and shows the base of the users, within its head start.
+    async fn probe(&self, settings: &DirectorySettings, url: &str) -> Result<(), DirectoryError>;
+}
+
+/// Builds the client of the directory. A process passes `cairn_iam::ldap::client`.
+pub type MakeDirectoryClient = fn(&Context, &ClusterKey) -> Box<dyn DirectoryClient>;
 
 #[derive(Clone)]
 pub struct Directory(Arc<Shared>);
@@ -79,11 +132,7 @@ pub struct Directory(Arc<Shared>);
 struct Shared {
     context: Context,
     metadata: MetadataClient,
-    key: KeyRing,
-    servers: Servers,
-    /// Strangers can ask for sign-ins, so these have places of their own.
-    sign_ins: Semaphore,
-    other_calls: Semaphore,
+    client: Box<dyn DirectoryClient>,
     users: Mutex<FixedMap<DirectorySource, KeptUser>>,
 }
 
@@ -94,17 +143,12 @@ struct KeptUser {
 }
 
 impl Directory {
-    pub(crate) fn new(context: Context, metadata: MetadataClient, key: &ClusterKey) -> Self {
-        let (sign_ins, other_calls) = (Semaphore::new(LDAP_CALLS_MAX), Semaphore::new(LDAP_CALLS_MAX));
-        Self(Arc::new(Shared {
-            servers: Servers::new(context.clone()),
-            context,
-            metadata,
-            key: key.wrapping("ldap"),
-            sign_ins,
-            other_calls,
-            users: Mutex::default(),
-        }))
+    pub(crate) fn new(context: Context, metadata: MetadataClient, client: Box<dyn DirectoryClient>) -> Self {
+        Self(Arc::new(Shared { context, metadata, client, users: Mutex::default() }))
+    }
+
+    pub fn client(&self) -> &dyn DirectoryClient {
+        self.0.client.as_ref()
     }
 
     #[boxed]
@@ -118,46 +162,6 @@ impl Directory {
                 .map(Some)
                 .map_err(|_| MetadataError::UnexpectedAnswer { shard: ShardId::ROOT }),
         }
-    }
-
-    /// Encrypts the password for searches. It opens only together with the URLs and the name in `settings`.
-    pub fn wrap_password(&self, settings: &DirectorySettings, password: &str) -> Bytes {
-        self.0.key.wrap(&password_context(settings), self.0.context.entropy.bytes(), password.as_bytes())
-    }
-
-    /// Calls the directory over a new connection. Returns `None` if there is no such entry, or the password is wrong.
-    #[boxed]
-    pub async fn ask(
-        &self,
-        settings: &DirectorySettings,
-        inquiry: Inquiry<'_>,
-    ) -> Result<Option<Entry>, DirectoryError> {
-        let password = self.password(settings)?;
-        let call = Call::new(settings, &password, inquiry);
-        let places = if matches!(inquiry, Inquiry::SignIn { .. }) { &self.0.sign_ins } else { &self.0.other_calls };
-        let answer = async {
-            let _place = places.acquire().await;
-            self.0.servers.ask(&call).await
-        };
-        let answer = self.0.context.clock.within(LDAP_WAIT_MAX, answer).await;
-        answer.map_err(|_| DirectoryError(format!("no answer within {LDAP_WAIT_MAX:?}")))?
-    }
-
-    /// Checks that the server `url` takes the password and shows the base of the users, within its head start.
-    #[boxed]
-    pub async fn probe(&self, settings: &DirectorySettings, url: &str) -> Result<(), DirectoryError> {
-        let password = self.password(settings)?;
-        let inquiry = Inquiry::Name(&settings.user_base);
-        let call = Call::new(settings, &password, inquiry);
-        let answer = self.0.context.clock.within(LDAP_SERVER_WAIT, self.0.servers.ask_only(&call, url)).await;
-        let found = answer.map_err(|_| DirectoryError(format!("no answer within {LDAP_SERVER_WAIT:?}")))??;
-        found.map(drop).ok_or_else(|| DirectoryError("it lacks the base of the users".to_owned()))
-    }
-
-    fn password(&self, settings: &DirectorySettings) -> Result<Zeroizing<String>, DirectoryError> {
-        let password = self.0.key.unwrap(&password_context(settings), &settings.wrapped_password);
-        let password = password.map_err(|error| DirectoryError(error.to_string()))?;
-        Ok(Zeroizing::new(String::from_utf8_lossy(&password).into_owned()))
     }
 
     pub(crate) async fn entries_of(
@@ -179,7 +183,7 @@ impl Directory {
     }
 
     async fn check(&self, settings: &DirectorySettings, user: &DirectorySource) -> Result<Memberships, DirectoryError> {
-        let found = self.ask(settings, Inquiry::User(&user.user_name)).await;
+        let found = self.client().ask(settings, Inquiry::User(&user.user_name)).await;
         let found =
             found.inspect_err(|error| tracing::warn!(%error, "the groups of an LDAP user cannot be checked"))?;
         let entries = found.filter(|entry| entry.dn == user.dn).map(|entry| entry.memberships()).unwrap_or_default();
@@ -198,8 +202,4 @@ impl Directory {
         users.insert(user.clone(), KeptUser { entries, confirmed, next_check });
         has_changed
     }
-}
-
-fn password_context(settings: &DirectorySettings) -> [&[u8]; 2] {
-    [settings.url.as_bytes(), settings.bind_dn.as_bytes()]
 }

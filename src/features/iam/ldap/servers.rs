@@ -5,6 +5,7 @@
 
 use std::net::SocketAddr;
 
+use cairn_model::ldap::{DirectoryError, Entry};
 use cairn_runtime::{Clock, Context};
 use cairn_types::{Address, Host};
 use futures::future::BoxFuture;
@@ -13,8 +14,7 @@ use futures::{FutureExt, StreamExt};
 use http::Uri;
 use parking_lot::Mutex;
 
-use super::DirectoryError;
-use super::connection::{self, Call, Entry, failed};
+use super::connection::{self, Call, failed};
 use crate::limits::{LDAP_SERVER_WAIT, LDAP_WAIT_MAX};
 
 type Answer = Result<Option<Entry>, DirectoryError>;

@@ -6,11 +6,11 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use cairn_http_client::Trust;
+use cairn_model::ldap::{DirectoryError, DirectorySettings, Entry, Inquiry};
 use futures::FutureExt;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, Scope, SearchEntry, SearchOptions, StdStream, ldap_escape};
 use tokio::sync::Semaphore;
 
-use super::{DirectoryError, DirectorySettings};
 use crate::limits::{LDAP_GROUPS_MAX, LDAP_GROUPS_PER_SEARCH, LDAP_REFUSED_BINDS_MAX};
 
 // Result codes of RFC 4511.
@@ -23,52 +23,6 @@ const UNAVAILABLE: u32 = 52;
 const ONLY_THE_NAME: &str = "1.1";
 /// The matching rule with which Active Directory follows nested groups itself.
 const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
-
-/// Has no `Debug`, so that the password is never logged.
-#[derive(Clone, Copy)]
-pub enum Inquiry<'a> {
-    /// Finds the entry with a distinguished name, without its groups.
-    Name(&'a str),
-    /// Finds the user with a login name.
-    User(&'a str),
-    SignIn {
-        user_name: &'a str,
-        password: &'a str,
-    },
-}
-
-/// Distinguished names as the directory spells them, but in lower case.
-#[derive(Default)]
-pub struct Entry {
-    pub dn: String,
-    pub groups: Vec<String>,
-    /// The groups that contain one of `groups`, at any depth.
-    pub outer_groups: Vec<String>,
-    /// The URLs of other servers that the searches were referred to. Cairn does not follow them.
-    pub references: BTreeSet<String>,
-    /// The login name as the directory stores it. Many typed spellings find one user, so they must decide nothing.
-    pub user_name: String,
-}
-
-impl Entry {
-    /// Returns the names of the entry and of its groups.
-    pub fn names(&self) -> Vec<String> {
-        std::iter::once(&self.dn).chain(&self.groups).cloned().collect()
-    }
-
-    pub fn memberships(&self) -> Memberships {
-        Memberships { direct: self.names(), outer_groups: self.outer_groups.clone() }
-    }
-}
-
-/// The distinguished names whose policies apply to a user. Empty if the user has left the directory.
-#[derive(Clone, Default, PartialEq, Eq)]
-pub struct Memberships {
-    /// The user and its groups.
-    pub(crate) direct: Vec<String>,
-    /// Only the `Deny` statements of these groups apply.
-    pub(crate) outer_groups: Vec<String>,
-}
 
 /// One call to the directory, which may ask several servers at once.
 pub(super) struct Call<'a> {
