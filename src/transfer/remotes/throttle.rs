@@ -109,11 +109,29 @@ impl Throttle {
         let free_at = {
             let mut state = self.shared.state.lock();
             let (free_at, seconds) = (state.free_at(self.priority), seconds_for(bytes, state.rates.bytes_per_second));
-            state.book(self.priority, seconds, now);
+            state.book(self.priority, seconds, with_burst(now));
             free_at
         };
         if free_at > now {
             self.shared.clock.sleep_until(free_at).await;
+        }
+    }
+
+    /// Books `bytes`, and waits until they are paid for too. Unused time is not saved for this method. Instead a
+    /// transfer may be up to `lead` ahead of the limit, so that a fast transfer does not sleep for each piece.
+    ///
+    /// # Cancel safety
+    /// As for [`Throttle::pace`].
+    pub async fn prepay(&self, bytes: u64, lead: Duration) {
+        let now = self.shared.clock.now();
+        let ahead = {
+            let mut state = self.shared.state.lock();
+            let seconds = seconds_for(bytes, state.rates.bytes_per_second);
+            state.book(self.priority, seconds, now);
+            state.free_at(self.priority) - now
+        };
+        if ahead > lead {
+            self.shared.clock.sleep(ahead.saturating_sub(lead / 2)).await;
         }
     }
 }
@@ -125,7 +143,11 @@ impl State {
             return Err(self.free_at(priority));
         }
         let Rates { bytes_per_second, requests_per_second } = self.rates;
-        self.book(priority, seconds_for(bytes, bytes_per_second).max(seconds_for(1, requests_per_second)), now);
+        self.book(
+            priority,
+            seconds_for(bytes, bytes_per_second).max(seconds_for(1, requests_per_second)),
+            with_burst(now),
+        );
         Ok(())
     }
 
@@ -136,16 +158,19 @@ impl State {
         }
     }
 
-    /// Books traffic that takes `seconds` at the peer's whole rate.
-    fn book(&mut self, priority: Priority, seconds: f64, now: Instant) {
+    /// Books traffic that takes `seconds` at the peer's whole rate. Unused time before `earliest` is lost.
+    fn book(&mut self, priority: Priority, seconds: f64, earliest: Instant) {
         let cost = Duration::from_secs_f64((seconds * self.sharers as f64).min(f64::from(u32::MAX)));
-        // Unused time is saved for a short while only, so that a burst after a pause stays small.
-        let earliest = now.checked_sub(THROTTLE_BURST).unwrap_or(now);
         self.all_paid = self.all_paid.max(earliest) + cost;
         if matches!(priority, Priority::Urgent) {
             self.urgent_paid = self.urgent_paid.max(earliest) + cost;
         }
     }
+}
+
+/// Returns the start of the unused time that is saved. That time is short, so that a burst after a pause stays small.
+fn with_burst(now: Instant) -> Instant {
+    now.checked_sub(THROTTLE_BURST).unwrap_or(now)
 }
 
 fn seconds_for(amount: u64, rate: Option<NonZeroU64>) -> f64 {
@@ -155,6 +180,7 @@ fn seconds_for(amount: u64, rate: Option<NonZeroU64>) -> f64 {
 #[cfg(test)]
 mod tests {
     use std::num::NonZeroU64;
+    use std::time::Duration;
 
     use cairn_runtime::Context;
     use cairn_runtime::sim::SimWorld;
@@ -196,6 +222,21 @@ mod tests {
                 [(urgent.background(), 9_000), (urgent.background(), 1), (urgent.clone(), 1_000), (urgent, 1_000)];
             let ends = futures::future::join_all(requests.map(|(throttle, bytes)| end_of(throttle, bytes))).await;
             assert_eq!(ends, [0, 11, 0, 1]);
+        });
+    }
+
+    #[test]
+    fn a_prepaid_transfer_sleeps_only_when_it_is_more_than_its_lead_ahead() {
+        SimWorld::run(1, |_| async {
+            let clock = Context::current().clock;
+            let throttle = Throttle::unlimited(clock.clone());
+            throttle.set(Rates { bytes_per_second: NonZeroU64::new(1_000), requests_per_second: None }, 1);
+            clock.sleep(Duration::from_secs(60)).await;
+            let began = clock.now();
+            for (bytes, millis) in [(40, 0), (40, 55), (1_000, 1_055)] {
+                throttle.prepay(bytes, Duration::from_millis(50)).await;
+                assert_eq!((clock.now() - began).as_millis(), millis);
+            }
         });
     }
 

@@ -1,15 +1,15 @@
 //! Bounds the calls and the bandwidth of one process to one tier.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
 
 use cairn_remotes::Breaker;
-use cairn_runtime::{Clock, Instant};
-use parking_lot::Mutex;
+use cairn_remotes::throttle::{Rates, Throttle};
+use cairn_runtime::Clock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::limits::{BACKGROUND_CALLS_MAX, BANDWIDTH_BURST, BANDWIDTH_MIN, CLIENT_READS_MAX, TRANSFERS_PER_MOVE};
+use crate::limits::{BACKGROUND_CALLS_MAX, BANDWIDTH_MIN, CLIENT_READS_MAX, TRANSFERS_PER_MOVE};
 
 /// Each kind of call has its own places. So moves never delay clients, and an upload that reads from a tier cannot wait
 /// for itself.
@@ -18,8 +18,8 @@ pub(super) struct Gates {
     pub(super) uploads: Places,
     pub(super) downloads: Places,
     pub(super) other_calls: Places,
-    pub(super) outbound: Pacer,
-    pub(super) inbound: Pacer,
+    pub(super) outbound: Throttle,
+    pub(super) inbound: Throttle,
     pub(super) breaker: Breaker,
 }
 
@@ -31,8 +31,8 @@ impl Gates {
             uploads: Places::new(transfers),
             downloads: Places::new(transfers),
             other_calls: Places::new(BACKGROUND_CALLS_MAX),
-            outbound: Pacer::new(clock),
-            inbound: Pacer::new(clock),
+            outbound: Throttle::unlimited(clock.clone()),
+            inbound: Throttle::unlimited(clock.clone()),
             breaker: Breaker::new(clock.now()),
         }
     }
@@ -40,8 +40,9 @@ impl Gates {
     /// Limits this process to an equal share of `bandwidth`. 0 lifts the limit.
     pub(super) fn share_bandwidth(&self, bandwidth: u64, sharers: usize) {
         let share = (bandwidth > 0).then(|| (bandwidth / sharers.max(1) as u64).max(BANDWIDTH_MIN));
-        self.outbound.state.lock().bytes_per_second = share;
-        self.inbound.state.lock().bytes_per_second = share;
+        let rates = Rates { bytes_per_second: share.and_then(NonZeroU64::new), requests_per_second: None };
+        self.outbound.set(rates, 1);
+        self.inbound.set(rates, 1);
         // With more transfers, each would be idle for so long that the server closes its connection.
         let transfers = share.map_or(u64::MAX, |share| share / (BANDWIDTH_MIN / BACKGROUND_CALLS_MAX as u64));
         self.uploads.limit_to(transfers);
@@ -72,38 +73,6 @@ impl Places {
     }
 }
 
-/// Spaces out the transfers of one direction.
-pub(super) struct Pacer {
-    clock: Clock,
-    state: Mutex<Pace>,
-}
-
-struct Pace {
-    bytes_per_second: Option<u64>,
-    /// The time at which the bytes so far fit into the bandwidth.
-    paid: Instant,
-}
-
-impl Pacer {
-    fn new(clock: &Clock) -> Self {
-        Self { clock: clock.clone(), state: Mutex::new(Pace { bytes_per_second: None, paid: clock.now() }) }
-    }
-
-    /// Waits until `bytes` more fit into the bandwidth.
-    pub(super) async fn admit(&self, bytes: usize) {
-        let ahead = {
-            let mut state = self.state.lock();
-            let Some(rate) = state.bytes_per_second else { return };
-            let now = self.clock.now();
-            state.paid = state.paid.max(now) + Duration::from_nanos(bytes as u64 * 1_000_000_000 / rate);
-            state.paid - now
-        };
-        if ahead > BANDWIDTH_BURST {
-            self.clock.sleep(ahead.saturating_sub(BANDWIDTH_BURST / 2)).await;
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -113,6 +82,7 @@ mod tests {
     use tokio::task::unconstrained;
 
     use super::Gates;
+    use crate::limits::BANDWIDTH_BURST;
 
     #[test]
     fn two_replicators_get_half_of_the_bandwidth_each_and_idle_time_is_not_saved_up() {
@@ -122,7 +92,7 @@ mod tests {
             context.clock.sleep(Duration::from_secs(60)).await;
             let began = context.clock.now();
             for _ in 0..160 {
-                gates.outbound.admit(64 << 10).await;
+                gates.outbound.prepay(64 << 10, BANDWIDTH_BURST).await;
             }
             let millis = (context.clock.now() - began).as_millis();
             assert!((9_900..10_100).contains(&millis), "{millis}");

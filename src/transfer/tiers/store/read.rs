@@ -18,7 +18,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::sealed::{RingOpener, Seal};
 use super::tier::Tier;
 use crate::error::TierError;
-use crate::limits::{CLIENT_QUEUE_WAIT_MAX, FIRST_BYTES_WAIT_MAX};
+use crate::limits::{BANDWIDTH_BURST, CLIENT_QUEUE_WAIT_MAX, FIRST_BYTES_WAIT_MAX};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Purpose {
@@ -146,7 +146,7 @@ impl Download {
         self.fill().await?;
         let Some(segment) = self.segments.pop_front() else { return Ok(None) };
         if self.purpose == Purpose::Background {
-            self.tier.gates.inbound.admit(segment.len()).await;
+            self.tier.gates.inbound.prepay(segment.len() as u64, BANDWIDTH_BURST).await;
         }
         let mut piece = segment.slice(std::mem::take(&mut self.skip)..);
         piece.truncate(self.left.min(SEGMENT_BYTES) as usize);

@@ -17,7 +17,7 @@ use super::owner::TierPermit;
 use super::sealed::Seal;
 use super::tier::Tier;
 use crate::error::{SourceError, TierError};
-use crate::limits::{PART_SEGMENTS_MIN, PARTS_AT_ONCE, PARTS_MAX, VERSION_ID_BYTES_MAX};
+use crate::limits::{BANDWIDTH_BURST, PART_SEGMENTS_MIN, PARTS_AT_ONCE, PARTS_MAX, VERSION_ID_BYTES_MAX};
 
 type Pieces = BoxStream<'static, Result<Bytes, SourceError>>;
 
@@ -101,7 +101,7 @@ impl Tier {
         let paced = pieces.and_then(move |piece| {
             let gates = Arc::clone(&gates);
             async move {
-                gates.outbound.admit(piece.len()).await;
+                gates.outbound.prepay(piece.len() as u64, BANDWIDTH_BURST).await;
                 metrics::counter!("cairn_tier_sent_bytes_total").increment(piece.len() as u64);
                 Ok(piece)
             }
