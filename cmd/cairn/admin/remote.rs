@@ -1,6 +1,6 @@
 //! The commands of `cairn admin remote`.
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use cairn_admin::key::ShownSecret;
 use cairn_admin::remote::{AddRemote, CheckRemote, ListRemotes, RemoteInfo, RemoteSettings, RemoveRemote, SetRemote};
 use cairn_admin::tier::TierKey;
@@ -18,6 +18,7 @@ CAIRN_REMOTE_SAS_URL. Each variable may have _FILE at the end of its name, and t
 pub(super) fn command() -> Command {
     let about = |name, about| api_command(name, about).arg(name_argument("name of the remote"));
     let with_settings = |command: Command| {
+        // Here `--endpoint` is another name of `--url`.
         let command = command.mut_arg("endpoint", |admin| admin.alias(None).long("admin-endpoint"));
         command.args(setting_arguments()).after_help(KEY_HELP)
     };
@@ -43,7 +44,7 @@ fn bucket_argument() -> Arg {
 
 pub(crate) fn setting_arguments() -> [Arg; 11] {
     [
-        option("remote-endpoint", "URL", "the S3 server, such as https://minio:9000").long("endpoint"),
+        option("remote-endpoint", "URL", "the S3 server, such as https://minio:9000").long("url").alias("endpoint"),
         flag("azure", "take the SAS URL of an Azure container, instead of an endpoint and a key pair")
             .conflicts_with_all(["remote-endpoint", "addressing"]),
         option("key-file", "FILE", "access key and secret key on two lines, or the SAS URL; - for standard input"),
@@ -134,7 +135,9 @@ fn settings_with_secret(matches: &ArgMatches) -> Result<RemoteSettings> {
 /// Returns the key pair in `--key-file`, or else in the environment.
 pub(crate) fn given_key(matches: &ArgMatches) -> Result<Option<TierKey>> {
     let pair = match file_text(matches, "key-file")? {
-        Some(text) => Some(pair_of(&text)?),
+        Some(text) => Some(GivenPair::of_lines(&text).context(
+            "the key file must have two lines: the access key, then the secret key. A SAS URL needs --azure",
+        )?),
         None => pair_from_environment("REMOTE")?,
     };
     Ok(pair.map(|GivenPair { access_key, secret_key }| TierKey { access_key, secret_key: hidden(secret_key) }))
@@ -142,15 +145,6 @@ pub(crate) fn given_key(matches: &ArgMatches) -> Result<Option<TierKey>> {
 
 fn hidden(secret: String) -> ShownSecret {
     ShownSecret::new(SecretKey::new(secret))
-}
-
-fn pair_of(text: &str) -> Result<GivenPair> {
-    let lines: Vec<&str> = text.trim().lines().map(str::trim).collect();
-    ensure!(
-        lines.len() == 2,
-        "the key file must have two lines: the access key, then the secret key. A SAS URL needs --azure"
-    );
-    Ok(GivenPair { access_key: lines[0].to_owned(), secret_key: lines[1].to_owned() })
 }
 
 fn list(remotes: &[RemoteInfo]) -> String {

@@ -97,10 +97,19 @@ impl SignedClient {
     }
 }
 
-/// A key pair from the environment. It does not implement `Debug`, to keep the secret out of logs.
+/// A key pair from the environment or from a file. It does not implement `Debug`, to keep the secret out of logs.
 pub(super) struct GivenPair {
     pub(super) access_key: String,
     pub(super) secret_key: String,
+}
+
+impl GivenPair {
+    /// Reads the access key and the secret key. Returns `None` unless the text has two lines.
+    pub(super) fn of_lines(text: &str) -> Option<Self> {
+        let lines: Vec<&str> = text.trim().lines().map(str::trim).collect();
+        let [access_key, secret_key] = lines[..] else { return None };
+        Some(Self { access_key: access_key.to_owned(), secret_key: secret_key.to_owned() })
+    }
 }
 
 /// Reads the key pair from the `CAIRN_ADMIN_…` variables, falling back to `CAIRN_ROOT_…`.

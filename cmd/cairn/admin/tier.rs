@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use cairn_admin::key::ShownSecret;
 use cairn_admin::tier::{
     AddTier, CheckTier, ListTiers, LostOnTier, RecallTier, ReclaimTier, RemoveTier, SetTier, TierChecked, TierInfo,
@@ -15,11 +15,11 @@ use cairn_text::text_file;
 use cairn_types::size_text;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use super::arguments::{api_command, lose_argument, name_argument, required};
+use super::arguments::{api_command, file_text, lose_argument, name_argument, required};
 use super::signed_client::{GivenPair, SignedClient, pair_from_environment};
 
 const KEY_HELP: &str = "\
-The key pair for the tier's server comes from CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY.
+Without --key-file, the key pair for the tier's server comes from CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY.
 CAIRN_TIER_ACCESS_KEY_FILE and CAIRN_TIER_SECRET_KEY_FILE name files that contain the values instead.";
 
 pub(super) fn command() -> Command {
@@ -62,18 +62,17 @@ fn location_arguments() -> [Arg; 2] {
     ]
 }
 
-fn setting_arguments() -> [Arg; 10] {
+fn setting_arguments() -> [Arg; 11] {
     [
         option(
             "credentials-file",
             "PATH",
             "file on the servers with temporary keys, which they read again; no key pair",
         )
-        .conflicts_with("key-stdin"),
-        Arg::new("key-stdin")
-            .long("key-stdin")
-            .action(ArgAction::SetTrue)
-            .help("take the access key and the secret key from two lines of standard input"),
+        .conflicts_with_all(["key-file", "key-stdin"]),
+        option("key-file", "FILE", "access key and secret key on two lines; - for standard input"),
+        // The same as `--key-file -`.
+        Arg::new("key-stdin").long("key-stdin").action(ArgAction::SetTrue).hide(true).conflicts_with("key-file"),
         option("region", "REGION", "region of the bucket, if the server does not name it"),
         option("authority", "FILE", "PEM file of the server's certificate authority; '' for those of the system"),
         option("addressing", "STYLE", "where requests name the bucket; a new tier uses the path")
@@ -107,7 +106,8 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             output.print(&client.call(&AddTier { name, archive: matches.get_flag("archive"), settings })?, one)
         }
         "set" => {
-            let has_key = matches.get_flag("new-key") || matches.get_flag("key-stdin");
+            let has_key =
+                matches.get_flag("new-key") || matches.get_flag("key-stdin") || matches.contains_id("key-file");
             let settings = settings(matches, has_key.then(|| key(matches)).transpose()?)?;
             let open = matches.get_one::<String>("state").map(|state| state == "open");
             let lose = *matches.get_one("lose").expect("the argument has a default");
@@ -155,18 +155,21 @@ pub(super) fn reclaim_losses(name: &str, contest: &str, found: &TierReclaimed) -
 }
 
 fn key(matches: &ArgMatches) -> Result<TierKey> {
-    let given = if matches.get_flag("key-stdin") { Some(pair_from_input()?) } else { pair_from_environment("TIER")? };
-    let GivenPair { access_key, secret_key } = given.ok_or_else(|| {
-        anyhow::anyhow!("set CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY to a key pair of the tier's server")
-    })?;
+    let GivenPair { access_key, secret_key } = if matches.get_flag("key-stdin") {
+        pair_in("standard input", &text_file::read_standard_input()?)?
+    } else if let Some(text) = file_text(matches, "key-file")? {
+        pair_in("the key file", &text)?
+    } else {
+        pair_from_environment("TIER")?.context(
+            "set CAIRN_TIER_ACCESS_KEY and CAIRN_TIER_SECRET_KEY to a key pair of the tier's server, or use --key-file",
+        )?
+    };
     Ok(TierKey { access_key, secret_key: ShownSecret::new(SecretKey::new(secret_key)) })
 }
 
-fn pair_from_input() -> Result<GivenPair> {
-    let text = text_file::read_standard_input()?;
-    let lines: Vec<&str> = text.trim().lines().map(str::trim).collect();
-    ensure!(lines.len() == 2, "standard input must have two lines: the access key, then the secret key");
-    Ok(GivenPair { access_key: lines[0].to_owned(), secret_key: lines[1].to_owned() })
+fn pair_in(place: &'static str, text: &str) -> Result<GivenPair> {
+    let pair = GivenPair::of_lines(text);
+    pair.with_context(|| format!("{place} must have two lines: the access key, then the secret key"))
 }
 
 fn settings(matches: &ArgMatches, key: Option<TierKey>) -> Result<TierSettings> {

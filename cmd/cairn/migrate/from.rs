@@ -78,7 +78,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, matches: &ArgMatc
     };
     if answer.is_err() && is_withdrawn {
         eprintln!(
-            "The remote is not stored. To look closer without a start, run `cairn admin remote add {0} --endpoint {1} \
+            "The remote is not stored. To look closer without a start, run `cairn admin remote add {0} --url {1} \
              --key-file FILE`, and then `cairn migrate plan {0} --all`.",
             remote.name,
             required(matches, "remote-endpoint")
@@ -123,7 +123,7 @@ impl Plan {
             text += &format!(
                 "Warning: Cairn reads from {} until the migration is finished, so this address must stay with the old \
                  server. If its host name or load balancer will move to Cairn, give a fixed address of the old server \
-                 instead, now or with `cairn admin remote set {name} --endpoint URL`.\n\n",
+                 instead, now or with `cairn admin remote set {name} --url URL`.\n\n",
                 required(matches, "remote-endpoint")
             );
         }

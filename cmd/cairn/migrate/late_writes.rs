@@ -27,7 +27,7 @@ pub(super) fn find(client: &SignedClient, finished: &[MigrationLine], left_behin
             Ok(late) => advice(line, &late),
             Err(error) => format!(
                 "it is unknown whether the source was written after the migration had finished: {error:#}. Mend the \
-                 address with `cairn admin remote set {0} --endpoint URL`. If that server is gone for good, run `cairn \
+                 address with `cairn admin remote set {0} --url URL`. If that server is gone for good, run `cairn \
                  admin remote remove {0}`",
                 remote_of(line)
             ),

@@ -64,7 +64,7 @@ impl Sighting {
     pub(crate) fn reason(&self, astray: Astray, address: &S3Address, bucket: &str) -> String {
         let endpoint = &self.endpoint;
         let mend = format!(
-            "Give the source an address that does not move: `cairn admin remote set {} --endpoint URL`. The migration \
+            "Give the source an address that does not move: `cairn admin remote set {} --url URL`. The migration \
              then goes on by itself",
             address.remote
         );
