@@ -72,33 +72,16 @@ pub(super) async fn answer_numbered(
 ) -> Response<ReportedBody> {
     let mut responder =
         Responder { gateway: &gateway, client, dialect: Dialect::S3, request_id: gateway.request_ids().next() };
-    if let Some(error) = connection.refusal(request_number) {
-        let report = responder.begin_report(&mut parts, UNKNOWN);
-        let answer = responder.refuse_head(&parts, &error, ErrorFormat::S3);
-        return responder.finish(answer, report, Ending::Close, BODY_UNREAD);
-    }
-    if !gateway.model().domains().is_empty() {
-        note_s3_host(&gateway, &mut parts).await;
-    }
-    if let Some(call) = MinioCall::of(&gateway, &RequestHead::of(&parts)) {
-        let report = responder.begin_report(&mut parts, call.name());
-        let mut answer = Box::pin(responder.answer_minio(call, client, &parts, &mut body, report.caller_slot())).await;
-        add_default_headers(&gateway, &RequestHead::of(&parts), &mut answer);
-        return responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());
+    if let Some(response) = responder.answer_early(&connection, request_number, &mut parts, &mut body).await {
+        return response;
     }
 
-    responder.note_dialect(&mut parts);
-    if asks_for_public_key(&RequestHead::of(&parts)) {
-        let report = responder.begin_report(&mut parts, "GetCallbackPublicKey");
-        let answer = Box::pin(responder.answer_public_key(&parts)).await;
-        return responder.finish(answer, report, decide_ending(&connection, request_number, &body), body.bytes());
-    }
     let parsed = S3Request::parse(&RequestHead::of(&parts), &gateway.settings().addressing);
     if let Ok(request) = &parsed {
         gateway.metrics().ignored(&request.ignored_headers);
     }
     let operation = parsed.as_ref().map_or(UNKNOWN, |request| reported_name(&request.operation, &parts));
-    let mut error_format = ErrorFormat::of(&parsed);
+    let error_format = ErrorFormat::of(&parsed);
     let report = responder.begin_report(&mut parts, operation);
     let parts = Arc::new(parts);
     let cors = CorsLookup::of(&gateway, &RequestHead::of(&parts), parsed.as_ref().ok());
@@ -130,30 +113,14 @@ pub(super) async fn answer_numbered(
         other => other,
     };
 
-    match arrival.body_spelling.get() {
-        Some(BodySpelling::Form(dialect)) => responder.dialect = *dialect,
-        Some(BodySpelling::AlibabaSts) => error_format = ErrorFormat::AlibabaSts,
-        None => {}
-    }
-    note_named_bucket(arrival, served.as_ref().err());
-    if let Some(counter) = arrival.count(metering.outcome(served.as_ref().err())) {
-        body.count_in(counter);
-    }
+    let error_format = responder.note_spelling(arrival.body_spelling.get()).unwrap_or(error_format);
+    responder.note_outcome(arrival, operation, served.as_ref().err(), &mut body);
     let pacer = if served.is_ok() { metering.download_pacer() } else { None };
 
-    let known = caller_slot.get();
-    let mut answer = served.unwrap_or_else(|error| {
-        // A flood over its limit must not use up the log lines of real failures.
-        if metering.is_throttled() {
-            gateway.metrics().refused(error.code);
-        } else {
-            responder.log_refusal(&parts, operation, known.map(|known| &known.caller), &error);
-        }
-        responder.refuse(&parts, &error, error_format)
-    });
+    let mut answer = served.unwrap_or_else(|error| responder.refuse(&parts, &error, error_format));
     mark_answer_to_own_cluster(&gateway, &parts.headers, &mut answer);
     if let Some(cors) = cors {
-        let namespace = known.and_then(|known| known.namespace.clone());
+        let namespace = caller_slot.get().and_then(|known| known.namespace.clone());
         // Boxed, so that the futures of requests without an `Origin` stay small.
         Box::pin(cors.add_headers(&gateway, namespace, &mut answer)).await;
     } else {
@@ -182,11 +149,77 @@ pub(super) struct Responder<'a> {
 }
 
 impl Responder<'_> {
+    /// Answers the requests that are no operation of S3: a refused head, one of MinIO's calls, and the request for the
+    /// key of callbacks. For every other request, notes the host and the dialect, and returns `None`.
+    async fn answer_early(
+        &mut self,
+        connection: &ConnectionState,
+        request_number: u64,
+        parts: &mut Parts,
+        body: &mut RequestBody,
+    ) -> Option<Response<ReportedBody>> {
+        let gateway = self.gateway;
+        if let Some(error) = connection.refusal(request_number) {
+            let report = self.begin_report(parts, UNKNOWN);
+            let answer = self.refuse_head(parts, &error, ErrorFormat::S3);
+            return Some(self.finish(answer, report, Ending::Close, BODY_UNREAD));
+        }
+        if !gateway.model().domains().is_empty() {
+            note_s3_host(gateway, parts).await;
+        }
+        if let Some(call) = MinioCall::of(gateway, &RequestHead::of(parts)) {
+            let report = self.begin_report(parts, call.name());
+            let mut answer = Box::pin(self.answer_minio(call, self.client, parts, body, report.caller_slot())).await;
+            add_default_headers(gateway, &RequestHead::of(parts), &mut answer);
+            return Some(self.finish(answer, report, decide_ending(connection, request_number, body), body.bytes()));
+        }
+
+        self.note_dialect(parts);
+        if asks_for_public_key(&RequestHead::of(parts)) {
+            let report = self.begin_report(parts, "GetCallbackPublicKey");
+            let answer = Box::pin(self.answer_public_key(parts)).await;
+            return Some(self.finish(answer, report, decide_ending(connection, request_number, body), body.bytes()));
+        }
+        None
+    }
+
     /// Decides the dialect of the request, once for all later steps.
     fn note_dialect(&mut self, parts: &mut Parts) {
         self.dialect = Dialect::of(&RequestHead::of(parts), &self.gateway.settings().addressing);
         if self.dialect != Dialect::default() {
             parts.extensions.insert(self.dialect);
+        }
+    }
+
+    /// Takes the dialect that only the body has shown. Returns the format of errors, if the body decides it.
+    fn note_spelling(&mut self, spelling: Option<&BodySpelling>) -> Option<ErrorFormat> {
+        match spelling? {
+            BodySpelling::Form(dialect) => {
+                self.dialect = *dialect;
+                None
+            }
+            BodySpelling::AlibabaSts => Some(ErrorFormat::AlibabaSts),
+        }
+    }
+
+    /// Counts an operation that has ended, and logs its error.
+    fn note_outcome(
+        &self,
+        arrival: Arrival<'_>,
+        operation: &'static str,
+        error: Option<&S3Error>,
+        body: &mut RequestBody,
+    ) {
+        note_named_bucket(arrival, error);
+        if let Some(counter) = arrival.count(arrival.metering.outcome(error)) {
+            body.count_in(counter);
+        }
+        let Some(error) = error else { return };
+        // A flood over its limit must not use up the log lines of real failures.
+        if arrival.metering.is_throttled() {
+            self.gateway.metrics().refused(error.code);
+        } else {
+            self.log_refusal(arrival.parts, operation, arrival.caller_slot.get().map(|known| &known.caller), error);
         }
     }
 
