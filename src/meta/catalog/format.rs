@@ -194,7 +194,7 @@ pub fn first_release_of(format: FormatNumber) -> Option<ReleaseInfo> {
 }
 
 /// Reads the format of a shard.
-pub fn format_of(state: &impl CatalogRead, shard: ShardId) -> Result<FormatRow, ReadError> {
+pub fn format_of(state: &dyn CatalogRead, shard: ShardId) -> Result<FormatRow, ReadError> {
     Ok(read_row(state, &format_key(shard))?
         .unwrap_or_else(|| FormatRow { format: FIRST_FORMAT, ..FormatRow::default() }))
 }

@@ -21,11 +21,7 @@ use crate::state::{CatalogRead, ReadError, contradiction, read_row, required_row
 
 /// Returns a run and one page of its list of blobs. Page 0 is in the run's own row, and each further page has its own
 /// row.
-pub(super) fn run_blobs<S: CatalogRead>(
-    state: &S,
-    shard: &ShardContext,
-    query: &RunBlobs,
-) -> Result<Box<RunPage>, Halt> {
+pub(super) fn run_blobs(state: &dyn CatalogRead, shard: &ShardContext, query: &RunBlobs) -> Result<Box<RunPage>, Halt> {
     let label = &query.label;
     if !shard.range.contains(label.bucket, label.key.as_bytes()) {
         return refuse(Refusal::WrongShard);
@@ -47,7 +43,7 @@ pub(super) fn run_blobs<S: CatalogRead>(
 }
 
 /// Returns two facts about each blob: whether its fragments can be deleted, and which of them are recorded as missing.
-pub(super) fn check<S: CatalogRead>(state: &S, shard: &ShardContext, query: &CheckBlobs) -> Result<CheckedBlobs, Halt> {
+pub(super) fn check(state: &dyn CatalogRead, shard: &ShardContext, query: &CheckBlobs) -> Result<CheckedBlobs, Halt> {
     if query.blobs.len() > BLOBS_PER_CHECK_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -61,8 +57,8 @@ pub(super) fn check<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Che
 }
 
 /// Returns the state of a blob and, if it is referenced, its missing fragments.
-fn check_one<S: CatalogRead>(
-    state: &S,
+fn check_one(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     check: &BlobCheck,
 ) -> Result<(BlobState, FragmentSet), ReadError> {
@@ -93,7 +89,7 @@ fn check_one<S: CatalogRead>(
 }
 
 /// Returns the blob's entry in the run, or `None` if the run does not contain the blob.
-fn find<S: CatalogRead>(state: &S, check: &BlobCheck, run: &RunRow) -> Result<Option<BlobPlace>, ReadError> {
+fn find(state: &dyn CatalogRead, check: &BlobCheck, run: &RunRow) -> Result<Option<BlobPlace>, ReadError> {
     let named = |blobs: &[BlobPlace]| blobs.iter().find(|place| place.blob == check.blob).cloned();
     if let Some(place) = named(&run.blobs) {
         return Ok(Some(place));
@@ -107,12 +103,12 @@ fn find<S: CatalogRead>(state: &S, check: &BlobCheck, run: &RunRow) -> Result<Op
 }
 
 /// Lists the runs that belong to a version or part. Skips garbage runs.
-pub(super) fn list_runs<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListRuns) -> Result<RunsPage, Halt> {
+pub(super) fn list_runs(state: &dyn CatalogRead, shard: &ShardContext, query: &ListRuns) -> Result<RunsPage, Halt> {
     let range = rest_of(object_range(Table::Run, &shard.range), &query.after);
     let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
     let mut page = RunsPage::default();
     let (mut blobs, mut last) = (0, Bytes::new());
-    for (passed, row) in rows::<RunRow, _>(state, &range).enumerate() {
+    for (passed, row) in rows::<RunRow>(state, &range).enumerate() {
         let (key, run) = row?;
         if page.runs.len() == max || blobs >= LISTED_BLOBS_MAX || passed == ROWS_PER_QUERY_MAX {
             page.next = last;

@@ -15,8 +15,8 @@ use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 ///
 /// A stretch is a contiguous piece of the body: either inline bytes, or the blobs that are listed in one row of a run.
 /// At most `STRETCHES_PER_ANSWER_MAX` stretches are returned.
-pub(super) fn stretches<S: CatalogRead>(
-    state: &S,
+pub(super) fn stretches(
+    state: &dyn CatalogRead,
     scope: &KeyScope,
     version: &VersionRow,
     range: &BodyRange,
@@ -66,8 +66,8 @@ struct Part {
 }
 
 /// Collects stretches of a body, starting at offset `from`.
-struct Gather<'a, S> {
-    state: &'a S,
+struct Gather<'a> {
+    state: &'a dyn CatalogRead,
     /// Set if the bytes must be read from a tier.
     tier: Option<&'a TierPlace>,
     bucket: BucketId,
@@ -79,7 +79,7 @@ struct Gather<'a, S> {
     stretches: Vec<BodyStretch>,
 }
 
-impl<S: CatalogRead> Gather<'_, S> {
+impl Gather<'_> {
     fn is_full(&self) -> bool {
         self.stretches.len() >= STRETCHES_PER_ANSWER_MAX
     }

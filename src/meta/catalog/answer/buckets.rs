@@ -19,7 +19,7 @@ use crate::state::{CatalogRead, ReadError, read_row, required_row};
 
 /// Returns a bucket with the documents of its sub-resources, such as its policy. Looks the bucket up by its id, or by
 /// its name if the id in the query is 0.
-pub(super) fn find<S: CatalogRead>(state: &S, query: &FindBucket) -> Result<Box<BucketFound>, Halt> {
+pub(super) fn find(state: &dyn CatalogRead, query: &FindBucket) -> Result<Box<BucketFound>, Halt> {
     let bucket = match (query.bucket, BucketName::parse(&query.name)) {
         (BucketId(0), Err(_)) => return refuse(Refusal::NoSuchBucket),
         (BucketId(0), Ok(name)) => {
@@ -46,7 +46,7 @@ pub(super) fn find<S: CatalogRead>(state: &S, query: &FindBucket) -> Result<Box<
 }
 
 /// Lists the buckets of a namespace in name order, optionally filtered by owner.
-pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<BucketPage, Halt> {
+pub(super) fn list(state: &dyn CatalogRead, query: &ListBuckets) -> Result<BucketPage, Halt> {
     let all = match &query.owner {
         Some(owner) => owned_buckets_prefix(owner, &query.namespace),
         None => names_prefix(&query.namespace),
@@ -58,7 +58,7 @@ pub(super) fn list<S: CatalogRead>(state: &S, query: &ListBuckets) -> Result<Buc
         return Ok(BucketPage::default());
     }
     let max = (query.max as usize).min(ENTRIES_PER_QUERY_MAX);
-    let (names, more) = page::<BucketNameRow, _>(state, &(start..range.end), max)?;
+    let (names, more) = page::<BucketNameRow>(state, &(start..range.end), max)?;
     let last = names.last().map(|(key, _)| trailing_text(key, all.len())).transpose()?;
     let listed = |(_, entry): (Bytes, BucketNameRow)| {
         let row = required_row(state, &bucket_key(entry.bucket))?;
@@ -79,10 +79,10 @@ fn names_prefix(namespace: &str) -> Vec<u8> {
 
 /// Lists buckets whose deletion has begun. The answer is limited to the number of buckets that fit into one
 /// [`ForgetBuckets`](crate::command::ForgetBuckets) command.
-pub(super) fn deleted<S: CatalogRead>(state: &S, query: ListDeletedBuckets) -> Result<DeletedBuckets, Halt> {
+pub(super) fn deleted(state: &dyn CatalogRead, query: ListDeletedBuckets) -> Result<DeletedBuckets, Halt> {
     let all = prefix_range(root_prefix(Table::DeletedBucket));
     let range = just_after(&deleted_bucket_key(query.after))..all.end;
-    let (found, more) = page::<DeletedBucketRow, _>(state, &range, BUCKETS_FORGOTTEN_MAX)?;
+    let (found, more) = page::<DeletedBucketRow>(state, &range, BUCKETS_FORGOTTEN_MAX)?;
     let entry = |(key, row): (Bytes, DeletedBucketRow)| {
         Ok(DeletedBucket { bucket: BucketId(trailing_id(&key)?), deleted: row.deleted })
     };

@@ -23,8 +23,8 @@ use crate::state::{CatalogRead, ReadError, Rows, contradiction, decode_row};
 
 /// Returns the current state of each version in the query, in order. The answer ends early if it is full, or if
 /// the next version lies in another shard.
-pub(super) fn export<S: CatalogRead>(
-    state: &S,
+pub(super) fn export(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &ExportVersions,
 ) -> Result<ExportPage, Halt> {
@@ -51,8 +51,8 @@ pub(super) fn export<S: CatalogRead>(
 /// Returns a digest for each range of versions in the query, in order. If `query.range_versions` is set, a range with
 /// more versions than that is split into several ranges. The answer might end before the last range: one query reads a
 /// limited number of rows, and reads only this shard.
-pub(super) fn digests<S: CatalogRead>(
-    state: &S,
+pub(super) fn digests(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &DigestVersions,
 ) -> Result<DigestPage, Halt> {
@@ -106,8 +106,8 @@ pub(super) fn digests<S: CatalogRead>(
 
 /// Returns a page of the versions in a range, each with its fingerprint. Skips the versions that the query's filter
 /// rejects.
-pub(super) fn fingerprints<S: CatalogRead>(
-    state: &S,
+pub(super) fn fingerprints(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &ListFingerprints,
 ) -> Result<FingerprintPage, Halt> {
@@ -128,8 +128,8 @@ pub(super) fn fingerprints<S: CatalogRead>(
 }
 
 /// Returns a page of the removal rows in a range. Each records that a version was deleted by its id.
-pub(super) fn removals<S: CatalogRead>(
-    state: &S,
+pub(super) fn removals(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     range: &CursorRange,
 ) -> Result<RemovalPage, Halt> {
@@ -140,8 +140,8 @@ pub(super) fn removals<S: CatalogRead>(
 }
 
 /// Returns a page of the unfinished transfers of large versions from other buckets.
-pub(super) fn arriving_uploads<S: CatalogRead>(
-    state: &S,
+pub(super) fn arriving_uploads(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     range: &CursorRange,
 ) -> Result<ArrivingUploadPage, Halt> {
@@ -156,8 +156,8 @@ fn hash_with_key(key: &ObjectKey, fingerprint: Digest128) -> Digest128 {
 }
 
 /// Reads the entries for the answer to one [`ExportVersions`] query.
-struct Export<'a, S> {
-    state: &'a S,
+struct Export<'a> {
+    state: &'a dyn CatalogRead,
     bucket: BucketId,
     /// The space that the answer still has for inline bodies (small bodies that are stored with the metadata).
     inline_bytes_left: u64,
@@ -165,7 +165,7 @@ struct Export<'a, S> {
     bytes: usize,
 }
 
-impl<S: CatalogRead> Export<'_, S> {
+impl Export<'_> {
     fn entry(&mut self, name: &VersionName) -> Result<Exported, ReadError> {
         let Some(row) = self.row::<VersionRow>(&version_key(self.bucket, &name.key, name.order))? else {
             let removal = self.row(&removal_key(self.bucket, &name.key, name.order))?;
@@ -212,8 +212,8 @@ pub(super) struct Scanned<R> {
 
 impl<'a> Scan<'a> {
     /// Begins a scan of `range`. Refuses if the range begins in another shard.
-    pub(super) fn begin<S: CatalogRead>(
-        state: &'a S,
+    pub(super) fn begin(
+        state: &'a dyn CatalogRead,
         shard: &ShardContext,
         table: Table,
         range: &CursorRange,

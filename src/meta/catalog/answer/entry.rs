@@ -12,7 +12,7 @@ use crate::rows::{Row, ShareRow};
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row};
 
 /// Does the same as `enter_bucket`, for a query about one object key. Also refuses if the key lies in another shard.
-pub(super) fn enter_key<S: CatalogRead>(state: &S, shard: &ShardContext, scope: &KeyScope) -> Result<ShareRow, Halt> {
+pub(super) fn enter_key(state: &dyn CatalogRead, shard: &ShardContext, scope: &KeyScope) -> Result<ShareRow, Halt> {
     if !shard.range.contains(scope.bucket, scope.key.as_bytes()) {
         return refuse(Refusal::WrongShard);
     }
@@ -22,8 +22,8 @@ pub(super) fn enter_key<S: CatalogRead>(state: &S, shard: &ShardContext, scope: 
 /// Returns this shard's row for a bucket (the "share"). Refuses if the shard does not know the bucket, or the bucket is
 /// sealed (closed, because it is being deleted). Also refuses if the query was authorised under an outdated
 /// configuration of the bucket.
-pub(super) fn enter_bucket<S: CatalogRead>(
-    state: &S,
+pub(super) fn enter_bucket(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     scope: BucketScope,
 ) -> Result<ShareRow, Halt> {
@@ -32,10 +32,10 @@ pub(super) fn enter_bucket<S: CatalogRead>(
 }
 
 /// Reads and decodes the rows of a range.
-pub(super) fn rows<'a, R: Row + 'a, S: CatalogRead>(
-    state: &'a S,
+pub(super) fn rows<'a, R: Row + 'a>(
+    state: &'a dyn CatalogRead,
     range: &Range<Bytes>,
-) -> impl Iterator<Item = Result<(Bytes, R), ReadError>> + use<'a, R, S> {
+) -> impl Iterator<Item = Result<(Bytes, R), ReadError>> + use<'a, R> {
     state.scan(&range.start[..]..&range.end[..]).map(|row| {
         let (key, value) = row?;
         let row = decode_row(&key, value)?;
@@ -44,8 +44,8 @@ pub(super) fn rows<'a, R: Row + 'a, S: CatalogRead>(
 }
 
 /// Reads at most `max` rows of `range`, and returns whether more follow.
-pub(super) fn page<R: Row, S: CatalogRead>(
-    state: &S,
+pub(super) fn page<R: Row>(
+    state: &dyn CatalogRead,
     range: &Range<Bytes>,
     max: usize,
 ) -> Result<(Vec<(Bytes, R)>, bool), ReadError> {

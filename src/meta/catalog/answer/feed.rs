@@ -35,7 +35,7 @@ use crate::state::{CatalogRead, ReadError, contradiction, decode_row, read_row, 
 /// Returns the feed's changes after the position `query.after`, but only those in the requested lanes. Refuses a
 /// position that is no longer in the feed, because its row was deleted ("trimmed") or was lost in a recovery.
 /// Continuing from such a position would skip changes.
-pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &FollowFeed) -> Result<FeedPage, Halt> {
+pub(super) fn follow(state: &dyn CatalogRead, shard: &ShardContext, query: &FollowFeed) -> Result<FeedPage, Halt> {
     let share = open_share(state, shard, query.bucket)?;
     let Some(feed) = share.feed.filter(FeedState::is_on) else { return refuse(Refusal::NoSuchReader) };
     let after = query.after;
@@ -54,7 +54,7 @@ pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Fo
         let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
         let key = |sequence| feed_key(shard.shard, query.bucket, sequence);
         let range = key(after.sequence + 1)..key(feed.head.sequence + 1);
-        for row in rows::<FeedRow, _>(state, &range).take(ROWS_PER_QUERY_MAX) {
+        for row in rows::<FeedRow>(state, &range).take(ROWS_PER_QUERY_MAX) {
             let (_, row) = row?;
             page.reached = FeedPosition { sequence: page.reached.sequence + 1, time: row.time };
             if query.lanes.contains(&lane_of(&row.key)) {
@@ -70,10 +70,10 @@ pub(super) fn follow<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Fo
 
 /// Returns the buckets whose readers have work to do. The work can be rows in the feed, a gap, or changes that were set
 /// aside.
-pub(super) fn news<S: CatalogRead>(state: &S, shard: &ShardContext, query: ListNews) -> Result<NewsPage, Halt> {
+pub(super) fn news(state: &dyn CatalogRead, shard: &ShardContext, query: ListNews) -> Result<NewsPage, Halt> {
     let after = query.after.map(|bucket| news_key(shard.shard, bucket)).unwrap_or_default();
     let range = rest_of(table_range(Table::News, shard), &after);
-    let (found, more) = page::<(), _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
+    let (found, more) = page::<()>(state, &range, ENTRIES_PER_QUERY_MAX)?;
     let mut buckets = Vec::with_capacity(found.len());
     for (key, _) in found {
         let bucket = BucketId(trailing_id(&key)?);
@@ -91,16 +91,12 @@ pub(super) fn news<S: CatalogRead>(state: &S, shard: &ShardContext, query: ListN
 }
 
 /// Returns the readers of one bucket or of all buckets, with their lag.
-pub(super) fn readers<S: CatalogRead>(
-    state: &S,
-    shard: &ShardContext,
-    query: &ListReaders,
-) -> Result<ReaderPage, Halt> {
+pub(super) fn readers(state: &dyn CatalogRead, shard: &ShardContext, query: &ListReaders) -> Result<ReaderPage, Halt> {
     let range = match query.bucket {
         Some(bucket) => prefix_range(readers_prefix(shard.shard, bucket)),
         None => table_range(Table::Reader, shard),
     };
-    let (mut found, mut more) = page::<ReaderRow, _>(state, &rest_of(range, &query.after), READERS_PER_ANSWER_MAX)?;
+    let (mut found, mut more) = page::<ReaderRow>(state, &rest_of(range, &query.after), READERS_PER_ANSWER_MAX)?;
     let mut bytes = 0;
     let fills_page = |(_, row): &(Bytes, ReaderRow)| {
         bytes += if row.is_subscriber() { row.to_value().len() } else { 0 };
@@ -163,8 +159,8 @@ fn lag(
 
 /// Returns a page of a reader's set-aside changes: changes that were slow to send or were refused. The reader's cursors
 /// have moved past them, but they are not delivered yet.
-pub(super) fn set_aside<S: CatalogRead>(
-    state: &S,
+pub(super) fn set_aside(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &ListSetAside,
 ) -> Result<SetAsidePage, Halt> {
@@ -197,14 +193,14 @@ pub(super) fn set_aside<S: CatalogRead>(
 
 /// Returns the shares of the buckets that may need cleaning up: those with removal rows or arriving uploads (unfinished
 /// transfers from another bucket).
-pub(super) fn untidy_shares<S: CatalogRead>(
-    state: &S,
+pub(super) fn untidy_shares(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: ListUntidyShares,
 ) -> Result<SharePage, Halt> {
     let after = query.after.map(|bucket| share_key(shard.shard, bucket)).unwrap_or_default();
     let range = rest_of(table_range(Table::Share, shard), &after);
-    let (found, more) = page::<ShareRow, _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
+    let (found, more) = page::<ShareRow>(state, &range, ENTRIES_PER_QUERY_MAX)?;
     let mut page = SharePage::default();
     for (key, row) in found {
         let bucket = BucketId(trailing_id(&key)?);
@@ -218,8 +214,8 @@ pub(super) fn untidy_shares<S: CatalogRead>(
 
 /// Returns the delivery state of `version` (pending, completed or failed) for each reader of the bucket's feed. Usually
 /// `share` already shows that all readers are up to date, and then no further row is read.
-pub(crate) fn deliveries<S: CatalogRead>(
-    state: &S,
+pub(crate) fn deliveries(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     scope: &KeyScope,
     share: &ShareRow,
@@ -262,7 +258,7 @@ fn may_include(gap: Gap, mark: FeedMark) -> bool {
 
 /// Reads the share of a bucket. Refuses if the shard does not know the bucket, or the bucket is sealed for deletion
 /// and sends no events.
-fn open_share<S: CatalogRead>(state: &S, shard: &ShardContext, bucket: BucketId) -> Result<ShareRow, Halt> {
+fn open_share(state: &dyn CatalogRead, shard: &ShardContext, bucket: BucketId) -> Result<ShareRow, Halt> {
     let row: Option<ShareRow> = read_row(state, &share_key(shard.shard, bucket))?;
     let row = match row {
         Some(row) if row.feed.as_ref().is_some_and(|feed| feed.notifiers().next().is_some()) => return Ok(row),

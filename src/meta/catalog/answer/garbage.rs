@@ -15,7 +15,7 @@ use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 
 /// Lists garbage rows. The entry for a run includes only the blobs in the run's own row. A long run lists its other
 /// blobs in further rows ("pages"), which the caller must read separately.
-pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListGarbage) -> Result<GarbagePage, Halt> {
+pub(super) fn list(state: &dyn CatalogRead, shard: &ShardContext, query: &ListGarbage) -> Result<GarbagePage, Halt> {
     let all = prefix_range(shard_prefix(Table::Garbage, shard.shard));
     let end = match query.before {
         LogIndex(0) => all.end,
@@ -31,7 +31,7 @@ pub(super) fn list<S: CatalogRead>(state: &S, shard: &ShardContext, query: &List
     Ok(GarbagePage { entries, more, ..GarbagePage::default() })
 }
 
-fn entry<S: CatalogRead>(state: &S, key: &Bytes, row: GarbageRow) -> Result<GarbageEntry, ReadError> {
+fn entry(state: &dyn CatalogRead, key: &Bytes, row: GarbageRow) -> Result<GarbageEntry, ReadError> {
     let id = garbage_id(key).ok_or_else(|| contradiction(key, "the key is not that of a garbage row"))?;
     let run: Option<RunRow> = match &row {
         GarbageRow::Run(label) => Some(required_row(state, &run_key(label.bucket, &label.key, label.run))?),
@@ -53,8 +53,8 @@ fn garbage_id(key: &[u8]) -> Option<GarbageId> {
 ///
 /// A caller that reads all pages counts each blob exactly once, even if the blob loses a fragment meanwhile. Such a
 /// blob moves to another count, but that count is in the same row, and a row is never split across two pages.
-pub(super) fn group_counts<S: CatalogRead>(
-    state: &S,
+pub(super) fn group_counts(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &GroupCounts,
 ) -> Result<GroupCountsPage, Halt> {
@@ -62,7 +62,7 @@ pub(super) fn group_counts<S: CatalogRead>(
     let max = (query.max as usize).clamp(1, COUNTS_PER_ANSWER_MAX);
     let mut page = GroupCountsPage::default();
     let mut last = Bytes::new();
-    for row in rows::<GroupCountsRow, _>(state, &range) {
+    for row in rows::<GroupCountsRow>(state, &range) {
         let (key, row) = row?;
         if page.counts.len() >= max {
             page.next = last;
@@ -75,14 +75,14 @@ pub(super) fn group_counts<S: CatalogRead>(
 }
 
 /// Lists the runs with blobs that have missing fragments.
-pub(super) fn degraded<S: CatalogRead>(
-    state: &S,
+pub(super) fn degraded(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &ListDegraded,
 ) -> Result<DegradedPage, Halt> {
     let range = rest_of(prefix_range(shard_prefix(Table::Degraded, shard.shard)), &query.after);
     let max = (query.max as usize).clamp(1, ENTRIES_PER_QUERY_MAX);
-    let (rows, more) = page::<DegradedRow, _>(state, &range, max)?;
+    let (rows, more) = page::<DegradedRow>(state, &range, max)?;
     let last = rows.last().map(|(key, _)| key.clone());
     let next = last.filter(|_| more).unwrap_or_default();
     let labelled = |(key, row): (Bytes, DegradedRow)| {

@@ -17,7 +17,7 @@ use crate::reply::Refusal;
 use crate::rows::{GROUP_KIND, GROUP_NAME_KIND, HolderRow, IdentityDocumentRow, POLICY_KIND, USER_KIND};
 use crate::state::{CatalogRead, read_row};
 
-pub(super) fn holders<S: CatalogRead>(state: &S, query: &FindHolders) -> Result<Box<HoldersFound>, Halt> {
+pub(super) fn holders(state: &dyn CatalogRead, query: &FindHolders) -> Result<Box<HoldersFound>, Halt> {
     if query.names.len() > ENTRIES_PER_QUERY_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -33,15 +33,15 @@ pub(super) fn holders<S: CatalogRead>(state: &S, query: &FindHolders) -> Result<
     Ok(Box::new(found))
 }
 
-pub(super) struct Gatherer<'a, S> {
-    state: &'a S,
+pub(super) struct Gatherer<'a> {
+    state: &'a dyn CatalogRead,
     account: &'a CanonicalId,
     grants: Grants,
     bytes: usize,
 }
 
-impl<'a, S: CatalogRead> Gatherer<'a, S> {
-    pub(super) fn new(state: &'a S, account: &'a CanonicalId) -> Self {
+impl<'a> Gatherer<'a> {
+    pub(super) fn new(state: &'a dyn CatalogRead, account: &'a CanonicalId) -> Self {
         Self { state, account, grants: Grants::default(), bytes: 0 }
     }
 

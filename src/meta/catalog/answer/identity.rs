@@ -23,7 +23,7 @@ use crate::state::{CatalogRead, ReadError, decode_row, read_row, required_row};
 
 /// Returns an access key with its account, its user and the user's policies. If the account or user does not exist, the
 /// key counts as missing.
-pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Result<Box<AccessKeyFound>, Halt> {
+pub(super) fn access_key(state: &dyn CatalogRead, query: &FindAccessKey) -> Result<Box<AccessKeyFound>, Halt> {
     let key: AccessKeyRow = find(state, &access_key_key(&query.id))?;
     let account = find(state, &account_key(&key.account))?;
     let user: Option<HolderRow> = match key.user.is_empty() {
@@ -44,13 +44,13 @@ pub(super) fn access_key<S: CatalogRead>(state: &S, query: &FindAccessKey) -> Re
 /// Returns a policy that is attached to a user. If the policy is missing, returns an empty document. The sender of the
 /// query then rejects that document as invalid. Skipping the policy would be unsafe: the missing policy might have
 /// forbidden an action that another policy allows.
-fn policy<S: CatalogRead>(state: &S, account: &CanonicalId, name: &str) -> Result<Bytes, ReadError> {
+fn policy(state: &dyn CatalogRead, account: &CanonicalId, name: &str) -> Result<Bytes, ReadError> {
     let row: Option<IdentityDocumentRow> = read_row(state, &identity_document_key(account, POLICY_KIND, name))?;
     Ok(row.map(|row| row.document).unwrap_or_default())
 }
 
 /// Looks up an account by its canonical id or by an alias: name, e-mail address, 12-digit id or namespace.
-pub(super) fn account<S: CatalogRead>(state: &S, query: &FindAccount) -> Result<Box<NamedAccount>, Halt> {
+pub(super) fn account(state: &dyn CatalogRead, query: &FindAccount) -> Result<Box<NamedAccount>, Halt> {
     let id = match query.id.digits.is_empty() {
         false => query.id.clone(),
         true => {
@@ -58,7 +58,7 @@ pub(super) fn account<S: CatalogRead>(state: &S, query: &FindAccount) -> Result<
                 AliasKind::Email => query.name.to_ascii_lowercase(),
                 AliasKind::Name | AliasKind::Number | AliasKind::Namespace => query.name.clone(),
             };
-            find::<S, AccountAliasRow>(state, &account_alias_key(query.kind, &name))?.account
+            find::<AccountAliasRow>(state, &account_alias_key(query.kind, &name))?.account
         }
     };
     let row = find(state, &account_key(&id))?;
@@ -66,9 +66,9 @@ pub(super) fn account<S: CatalogRead>(state: &S, query: &FindAccount) -> Result<
 }
 
 /// Lists accounts by name.
-pub(super) fn accounts<S: CatalogRead>(state: &S, query: &ListAccounts) -> Result<AccountPage, Halt> {
+pub(super) fn accounts(state: &dyn CatalogRead, query: &ListAccounts) -> Result<AccountPage, Halt> {
     let prefix = account_alias_key(AliasKind::Name, "");
-    let (names, more) = named::<S, AccountAliasRow>(state, &prefix, &query.after, query.max)?;
+    let (names, more) = named::<AccountAliasRow>(state, &prefix, &query.after, query.max)?;
     let of_name = |(_, alias): (String, AccountAliasRow)| {
         let row = required_row(state, &account_key(&alias.account))?;
         Ok(NamedAccount { id: alias.account, row, ..NamedAccount::default() })
@@ -78,10 +78,10 @@ pub(super) fn accounts<S: CatalogRead>(state: &S, query: &ListAccounts) -> Resul
 }
 
 /// Lists a user's permanent (non-expiring) access keys.
-pub(super) fn access_keys<S: CatalogRead>(state: &S, query: &ListAccessKeys) -> Result<AccessKeyPage, Halt> {
+pub(super) fn access_keys(state: &dyn CatalogRead, query: &ListAccessKeys) -> Result<AccessKeyPage, Halt> {
     let prefix = user_key_key(&query.account, &query.user, "");
     // All keys of a user fit into one page.
-    let (ids, _) = named::<S, ()>(state, &prefix, &query.after, u32::MAX)?;
+    let (ids, _) = named::<()>(state, &prefix, &query.after, u32::MAX)?;
     let of_id = |(id, ()): (String, ())| {
         let row = required_row(state, &access_key_key(&id))?;
         Ok((id, row))
@@ -93,20 +93,20 @@ pub(super) fn access_keys<S: CatalogRead>(state: &S, query: &ListAccessKeys) -> 
     Ok(AccessKeyPage { entries, more, ..AccessKeyPage::default() })
 }
 
-pub(super) fn user<S: CatalogRead>(state: &S, query: &FindUser) -> Result<Box<HolderRow>, Halt> {
+pub(super) fn user(state: &dyn CatalogRead, query: &FindUser) -> Result<Box<HolderRow>, Halt> {
     Ok(Box::new(find(state, &user_key(&query.account, &query.name))?))
 }
 
 /// Lists the users of an account.
-pub(super) fn users<S: CatalogRead>(state: &S, query: &ListIdentityDocuments) -> Result<UserPage, Halt> {
+pub(super) fn users(state: &dyn CatalogRead, query: &ListIdentityDocuments) -> Result<UserPage, Halt> {
     let (found, more) = named(state, &user_key(&query.account, ""), &query.after, query.max)?;
     let entries = found.into_iter().map(|(name, row)| NamedUser { name, row, ..NamedUser::default() }).collect();
     Ok(UserPage { entries, more, ..UserPage::default() })
 }
 
 /// Returns an identity document.
-pub(super) fn document<S: CatalogRead>(
-    state: &S,
+pub(super) fn document(
+    state: &dyn CatalogRead,
     query: &FindIdentityDocument,
 ) -> Result<Box<IdentityDocumentRow>, Halt> {
     let key = identity_document_key(&query.account, &query.kind, &query.name);
@@ -114,16 +114,13 @@ pub(super) fn document<S: CatalogRead>(
 }
 
 /// Lists the identity documents of one kind.
-pub(super) fn documents<S: CatalogRead>(
-    state: &S,
-    query: &ListIdentityDocuments,
-) -> Result<IdentityDocumentPage, Halt> {
+pub(super) fn documents(state: &dyn CatalogRead, query: &ListIdentityDocuments) -> Result<IdentityDocumentPage, Halt> {
     let prefix = identity_document_key(&query.account, &query.kind, "");
     let (entries, more) = named(state, &prefix, &query.after, query.max)?;
     Ok(IdentityDocumentPage { entries, more, ..IdentityDocumentPage::default() })
 }
 
-pub(super) fn find<S: CatalogRead, R: Row>(state: &S, key: &Bytes) -> Result<R, Halt> {
+pub(super) fn find<R: Row>(state: &dyn CatalogRead, key: &Bytes) -> Result<R, Halt> {
     match read_row(state, key)? {
         Some(row) => Ok(row),
         None => refuse(Refusal::NoSuchEntity),
@@ -134,7 +131,7 @@ pub(super) fn find<S: CatalogRead, R: Row>(state: &S, key: &Bytes) -> Result<R, 
 type Named<R> = (Vec<(String, R)>, bool);
 
 /// Reads a page of the rows whose row key is `prefix` followed by a name. The page begins after the name `after`.
-fn named<S: CatalogRead, R: Row>(state: &S, prefix: &Bytes, after: &str, max: u32) -> Result<Named<R>, ReadError> {
+fn named<R: Row>(state: &dyn CatalogRead, prefix: &Bytes, after: &str, max: u32) -> Result<Named<R>, ReadError> {
     let range = prefix_range(prefix.to_vec());
     let after = just_after(&[prefix, after.as_bytes()].concat());
     let (mut found, mut bytes) = (Vec::new(), 0);

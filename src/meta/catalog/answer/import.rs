@@ -14,8 +14,8 @@ use crate::query::{CursorRange, KeyState, KeyStatePage, ListPosition, ListedTomb
 use crate::state::{CatalogRead, decode_row};
 
 /// Reads a page of each of three tables, and joins them as far as the shortest page reaches.
-pub(super) fn key_states<S: CatalogRead>(
-    state: &S,
+pub(super) fn key_states(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     list: &PagedList,
 ) -> Result<KeyStatePage, Halt> {
@@ -54,8 +54,8 @@ pub(super) fn key_states<S: CatalogRead>(
     Ok(KeyStatePage { entries, covered_to, ended, shard_end, ..KeyStatePage::default() })
 }
 
-pub(super) fn tombstones<S: CatalogRead>(
-    state: &S,
+pub(super) fn tombstones(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     range: &CursorRange,
 ) -> Result<TombstonePage, Halt> {

@@ -20,7 +20,7 @@ use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
 /// Lists the keys whose latest version is not a delete marker. Reads one `HeadRow` for each listed key: the row that
 /// describes the key's latest version. Deleted keys cost no reads.
-pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<ObjectPage, Halt> {
+pub(super) fn objects(state: &dyn CatalogRead, shard: &ShardContext, list: &PagedList) -> Result<ObjectPage, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let page = read_page(state, shard, list, Table::Head, None, |row, raw, value| {
         let head: HeadRow = decode_row(raw, value)?;
@@ -37,7 +37,7 @@ pub(super) fn objects<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
 }
 
 /// Lists versions and delete markers, ordered by key; for each key the newest comes first.
-pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<VersionPage, Halt> {
+pub(super) fn versions(state: &dyn CatalogRead, shard: &ShardContext, list: &PagedList) -> Result<VersionPage, Halt> {
     enter_bucket(state, shard, list.scope)?;
     let (list, start) = resolve_version_position(state, list)?;
     // Each entry must say whether it is the latest version of its key. Normally the latest version is the key's first
@@ -62,7 +62,7 @@ pub(super) fn versions<S: CatalogRead>(state: &S, shard: &ShardContext, list: &P
 }
 
 /// Lists open uploads, ordered by key and then by start time (an upload id begins with a timestamp).
-pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &PagedList) -> Result<UploadPage, Halt> {
+pub(super) fn uploads(state: &dyn CatalogRead, shard: &ShardContext, list: &PagedList) -> Result<UploadPage, Halt> {
     let share = enter_bucket(state, shard, list.scope)?;
     let start = match &list.after {
         ListPosition::AfterUpload(position) => {
@@ -92,7 +92,7 @@ pub(super) fn uploads<S: CatalogRead>(state: &S, shard: &ShardContext, list: &Pa
 }
 
 /// Returns the `VersionOrder` of a key's latest version. `key` comes from a client, so it may be invalid.
-fn latest_of<S: CatalogRead>(state: &S, list: &PagedList, key: &Bytes) -> Result<Option<VersionOrder>, ReadError> {
+fn latest_of(state: &dyn CatalogRead, list: &PagedList, key: &Bytes) -> Result<Option<VersionOrder>, ReadError> {
     let Ok(key) = ObjectKey::parse(key.clone()) else { return Ok(None) };
     Ok(find_head(state, list.bucket(), &key)?.map(|head| head.latest))
 }
@@ -123,8 +123,8 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
 /// version was deleted after the previous page was read, the lookup finds nothing. The listing then restarts at the
 /// key's newest version. The reason: some clients list one page, delete its versions, and then ask for the next page.
 /// If the listing skipped the key, they would never see the key's older versions.
-fn resolve_version_position<S: CatalogRead>(
-    state: &S,
+fn resolve_version_position(
+    state: &dyn CatalogRead,
     list: &PagedList,
 ) -> Result<(PagedList, Option<Bytes>), ReadError> {
     let ListPosition::AfterVersion(position) = &list.after else { return Ok((list.clone(), None)) };
@@ -161,8 +161,8 @@ pub(super) struct Page<E> {
 /// `take` is called for each row. It returns the row's position in the listing, and an entry if the listing includes
 /// the row. When the page is full, `read_page` still looks for one more entry, to find out whether the listing has
 /// ended.
-pub(super) fn read_page<E, S: CatalogRead>(
-    state: &S,
+pub(super) fn read_page<E>(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     list: &PagedList,
     table: Table,

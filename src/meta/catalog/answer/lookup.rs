@@ -14,8 +14,8 @@ use crate::rows::{BodyFacts, BodyPlace, HeadRow, PartRow, ShareRow, TierPlace, U
 use crate::state::{CatalogRead, read_row, required_row};
 
 /// Returns a version, and where the requested bytes of its body are stored.
-pub(super) fn lookup<S: CatalogRead>(
-    state: &S,
+pub(super) fn lookup(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &LookupVersion,
 ) -> Result<Box<VersionFound>, Halt> {
@@ -29,7 +29,7 @@ pub(super) fn lookup<S: CatalogRead>(
 }
 
 /// Returns the version, and whether it is the key's latest.
-fn find<S: CatalogRead>(state: &S, share: &ShareRow, query: &LookupVersion) -> Result<VersionFound, Halt> {
+fn find(state: &dyn CatalogRead, share: &ShareRow, query: &LookupVersion) -> Result<VersionFound, Halt> {
     let key = |order| version_key(query.scope.bucket, &query.scope.key, order);
     let head = || find_head(state, query.scope.bucket, &query.scope.key);
     let (version, latest) = match &query.target {
@@ -60,8 +60,8 @@ fn is_latest(head: Option<HeadRow>, order: VersionOrder) -> bool {
 
 /// Presents one part of an upload as if it were a whole version. The result is the version that the upload has created
 /// or will create, with only this part as its body.
-fn find_part<S: CatalogRead>(
-    state: &S,
+fn find_part(
+    state: &dyn CatalogRead,
     share: &ShareRow,
     scope: &KeyScope,
     target: &PartTarget,
@@ -97,8 +97,8 @@ struct UploadVersion {
     algorithm: Option<ChecksumAlgorithm>,
 }
 
-fn version_of_upload<S: CatalogRead>(
-    state: &S,
+fn version_of_upload(
+    state: &dyn CatalogRead,
     share: &ShareRow,
     scope: &KeyScope,
     target: &PartTarget,

@@ -8,7 +8,7 @@ use crate::query::{GetRateLimits, ListUsageLines, UsageLinePage};
 use crate::rows::{RateLimits, UsagePeriods};
 use crate::state::{CatalogRead, read_row};
 
-pub(super) fn limits<S: CatalogRead>(state: &S, query: GetRateLimits) -> Result<RateLimits, Halt> {
+pub(super) fn limits(state: &dyn CatalogRead, query: GetRateLimits) -> Result<RateLimits, Halt> {
     let mut limits: RateLimits = read_row(state, &rate_limits_key())?.unwrap_or_default();
     if limits.version == query.known {
         limits.accounts.clear();
@@ -16,11 +16,11 @@ pub(super) fn limits<S: CatalogRead>(state: &S, query: GetRateLimits) -> Result<
     Ok(limits)
 }
 
-pub(super) fn periods<S: CatalogRead>(state: &S) -> Result<UsagePeriods, Halt> {
+pub(super) fn periods(state: &dyn CatalogRead) -> Result<UsagePeriods, Halt> {
     Ok(read_row(state, &usage_periods_key())?.unwrap_or_default())
 }
 
-pub(super) fn lines<S: CatalogRead>(state: &S, query: &ListUsageLines) -> Result<UsageLinePage, Halt> {
+pub(super) fn lines(state: &dyn CatalogRead, query: &ListUsageLines) -> Result<UsageLinePage, Halt> {
     let range = rest_of(usage_line_key("")..usage_line_key(&query.before), &usage_line_key(&query.after));
     let (rows, more) = page(state, &range, USAGE_LINES_PER_PAGE)?;
     Ok(UsageLinePage { lines: rows.into_iter().map(|(_, line)| line).collect(), more, ..UsageLinePage::default() })

@@ -47,7 +47,7 @@ use crate::state::{CatalogRead, ReadError};
 
 /// Answers `query`. [`ReadError::NotCached`] means that a row is not in memory. The caller then repeats the call on a
 /// thread that may block on disk reads.
-pub fn answer(state: &impl CatalogRead, shard: &ShardContext, query: &Query) -> Result<Answer, ReadError> {
+pub fn answer(state: &dyn CatalogRead, shard: &ShardContext, query: &Query) -> Result<Answer, ReadError> {
     let answered = match shard.is_root() {
         true => of_root(state, shard, query),
         false => of_data(state, shard, query),
@@ -60,7 +60,7 @@ pub fn answer(state: &impl CatalogRead, shard: &ShardContext, query: &Query) -> 
 }
 
 /// Answers a query in a shard that holds object keys, that is, any shard but the root shard.
-fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Result<Answer, Halt> {
+fn of_data(state: &dyn CatalogRead, shard: &ShardContext, query: &Query) -> Result<Answer, Halt> {
     match query {
         Query::Session(query) => shard::session(state, shard, query).map(SessionState::pack),
         Query::Format => Ok(GetFormat::pack(format_of(state, shard.shard)?)),
@@ -101,7 +101,7 @@ fn of_data<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Re
     }
 }
 
-fn of_root<S: CatalogRead>(state: &S, shard: &ShardContext, query: &Query) -> Result<Answer, Halt> {
+fn of_root(state: &dyn CatalogRead, shard: &ShardContext, query: &Query) -> Result<Answer, Halt> {
     match query {
         Query::Session(query) => shard::session(state, shard, query).map(SessionState::pack),
         Query::Format => Ok(GetFormat::pack(format_of(state, shard.shard)?)),

@@ -13,8 +13,8 @@ use crate::reply::Refusal;
 use crate::rows::UploadRow;
 use crate::state::{CatalogRead, ReadError, contradiction};
 
-pub(super) fn get_upload<S: CatalogRead>(
-    state: &S,
+pub(super) fn get_upload(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &GetUpload,
 ) -> Result<Box<UploadRow>, Halt> {
@@ -23,14 +23,14 @@ pub(super) fn get_upload<S: CatalogRead>(
 }
 
 /// Returns an open upload and a page of its parts.
-pub(super) fn list_parts<S: CatalogRead>(state: &S, shard: &ShardContext, query: &ListParts) -> Result<PartPage, Halt> {
+pub(super) fn list_parts(state: &dyn CatalogRead, shard: &ShardContext, query: &ListParts) -> Result<PartPage, Halt> {
     let upload = find(state, shard, &query.scope, query.upload)?;
     let page = parts(state, query.scope.bucket, &query.scope.key, query.upload, query.after, query.max)?;
     Ok(PartPage { upload: Some(upload), ..page })
 }
 
 /// Returns a page of the parts of an upload. Unlike `list_parts`, this also works after the upload was completed.
-pub(super) fn part_rows<S: CatalogRead>(state: &S, shard: &ShardContext, query: &PartRows) -> Result<PartPage, Halt> {
+pub(super) fn part_rows(state: &dyn CatalogRead, shard: &ShardContext, query: &PartRows) -> Result<PartPage, Halt> {
     enter_key(state, shard, &query.scope)?;
     // After a rename, the part rows are still stored under the old object key, which is called `home`.
     let home = query.home.as_ref().unwrap_or(&query.scope.key);
@@ -40,12 +40,7 @@ pub(super) fn part_rows<S: CatalogRead>(state: &S, shard: &ShardContext, query: 
     Ok(parts(state, query.scope.bucket, home, query.upload, query.after, query.max)?)
 }
 
-fn find<S: CatalogRead>(
-    state: &S,
-    shard: &ShardContext,
-    scope: &KeyScope,
-    upload: UploadId,
-) -> Result<UploadRow, Halt> {
+fn find(state: &dyn CatalogRead, shard: &ShardContext, scope: &KeyScope, upload: UploadId) -> Result<UploadRow, Halt> {
     let share = enter_key(state, shard, scope)?;
     match open_upload(state, &share, scope, upload)? {
         Some(upload) => Ok(upload),
@@ -53,8 +48,8 @@ fn find<S: CatalogRead>(
     }
 }
 
-fn parts<S: CatalogRead>(
-    state: &S,
+fn parts(
+    state: &dyn CatalogRead,
     bucket: BucketId,
     key: &ObjectKey,
     upload: UploadId,

@@ -9,12 +9,12 @@ use crate::query::{ListRegionDocuments, RegionDocument, RegionDocumentPage};
 use crate::rows::{RegionDocumentRow, ReplicatorRoster};
 use crate::state::{CatalogRead, read_row};
 
-pub(super) fn replicators<S: CatalogRead>(state: &S) -> Result<ReplicatorRoster, Halt> {
+pub(super) fn replicators(state: &dyn CatalogRead) -> Result<ReplicatorRoster, Halt> {
     Ok(read_row(state, &replicators_key())?.unwrap_or_default())
 }
 
 /// Returns a page with the named document, or an empty page.
-pub(super) fn document<S: CatalogRead>(state: &S, name: &str) -> Result<RegionDocumentPage, Halt> {
+pub(super) fn document(state: &dyn CatalogRead, name: &str) -> Result<RegionDocumentPage, Halt> {
     let row = read_row(state, &region_document_key(name))?;
     let documents = row.map(|row| RegionDocument { name: name.to_owned(), row, ..RegionDocument::default() });
     Ok(RegionDocumentPage { documents: Vec::from_iter(documents), ..Default::default() })
@@ -22,13 +22,13 @@ pub(super) fn document<S: CatalogRead>(state: &S, name: &str) -> Result<RegionDo
 
 /// Returns a page of the documents whose names begin with a prefix. The page ends early once its documents
 /// together have `REGION_DOCUMENT_BYTES_MAX` bytes.
-pub(super) fn documents<S: CatalogRead>(state: &S, query: &ListRegionDocuments) -> Result<RegionDocumentPage, Halt> {
+pub(super) fn documents(state: &dyn CatalogRead, query: &ListRegionDocuments) -> Result<RegionDocumentPage, Halt> {
     let range = prefix_range(region_document_key(&query.prefix).to_vec());
     let range = rest_of(range, &region_document_key(&query.after));
     let name_start = region_document_key("").len();
     let mut page = RegionDocumentPage::default();
     let mut bytes = 0;
-    for row in rows::<RegionDocumentRow, _>(state, &range) {
+    for row in rows::<RegionDocumentRow>(state, &range) {
         let (key, row) = row?;
         if page.documents.len() == ENTRIES_PER_QUERY_MAX || bytes >= REGION_DOCUMENT_BYTES_MAX {
             page.more = true;

@@ -7,8 +7,8 @@ use crate::rows::{Amount, HorizonRow, QuotaHolder, SessionRow, ShareRow, Slice};
 use crate::state::{CatalogRead, read_row};
 
 /// Returns this shard's row for a session, and whether the session is fenced (all its commands are refused).
-pub(super) fn session<S: CatalogRead>(
-    state: &S,
+pub(super) fn session(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &SessionState,
 ) -> Result<SessionStanding, Halt> {
@@ -19,12 +19,12 @@ pub(super) fn session<S: CatalogRead>(
 }
 
 /// Returns this shard's row for a bucket (the "share"), which has the usage counters.
-pub(super) fn usage<S: CatalogRead>(state: &S, shard: &ShardContext, query: &BucketUsage) -> Result<ShareFound, Halt> {
+pub(super) fn usage(state: &dyn CatalogRead, shard: &ShardContext, query: &BucketUsage) -> Result<ShareFound, Halt> {
     let share = read_row(state, &share_key(shard.shard, query.bucket))?;
     Ok(ShareFound { share, ..ShareFound::default() })
 }
 
-pub(super) fn slice<S: CatalogRead>(state: &S, shard: &ShardContext, holder: &QuotaHolder) -> Result<Slice, Halt> {
+pub(super) fn slice(state: &dyn CatalogRead, shard: &ShardContext, holder: &QuotaHolder) -> Result<Slice, Halt> {
     let slice = match holder {
         QuotaHolder::Account(account) => read_row(state, &account_slice_key(shard.shard, account))?,
         QuotaHolder::Bucket(bucket) => {

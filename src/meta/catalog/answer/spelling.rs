@@ -11,7 +11,7 @@ use crate::query::{FindSpelling, SpellingFound};
 use crate::rows::USER_KIND;
 use crate::state::{CatalogRead, ReadError};
 
-pub(super) fn find<S: CatalogRead>(state: &S, query: &FindSpelling) -> Result<SpellingFound, Halt> {
+pub(super) fn find(state: &dyn CatalogRead, query: &FindSpelling) -> Result<SpellingFound, Halt> {
     let prefix = match query.kind.as_str() {
         USER_KIND => user_key(&query.account, ""),
         kind => identity_document_key(&query.account, kind, ""),

@@ -5,6 +5,6 @@ use crate::keys::tiers_key;
 use crate::rows::TierList;
 use crate::state::{CatalogRead, read_row};
 
-pub(super) fn tiers<S: CatalogRead>(state: &S) -> Result<TierList, Halt> {
+pub(super) fn tiers(state: &dyn CatalogRead) -> Result<TierList, Halt> {
     Ok(read_row(state, &tiers_key())?.unwrap_or_default())
 }

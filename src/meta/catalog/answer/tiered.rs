@@ -10,8 +10,8 @@ use crate::limits::ENTRIES_PER_QUERY_MAX;
 use crate::query::{ListTierObjects, TierObjectPage};
 use crate::state::{CatalogRead, read_row};
 
-pub(super) fn list<S: CatalogRead>(
-    state: &S,
+pub(super) fn list(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &ListTierObjects,
 ) -> Result<TierObjectPage, Halt> {

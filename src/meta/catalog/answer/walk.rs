@@ -38,7 +38,7 @@ pub(super) struct Walk<'a> {
 impl<'a> Walk<'a> {
     /// Starts a walk over the row keys in `keys`. All object keys in this range begin with the same prefix of
     /// `prefix_len` bytes.
-    pub(super) fn new<S: CatalogRead>(state: &'a S, keys: Range<Bytes>, prefix_len: usize, delimiter: Bytes) -> Self {
+    pub(super) fn new(state: &'a dyn CatalogRead, keys: Range<Bytes>, prefix_len: usize, delimiter: Bytes) -> Self {
         Self { prefix_len, delimiter, rows: state.scan(&keys.start[..]..&keys.end[..]), passed: 0 }
     }
 

@@ -19,11 +19,7 @@ use crate::state::{CatalogRead, ReadError, contradiction};
 
 /// Returns a page of versions. Only the first and the last key of a page can have versions outside the page, so only
 /// these two keys cost further reads.
-pub(super) fn versions<S: CatalogRead>(
-    state: &S,
-    shard: &ShardContext,
-    query: &WalkVersions,
-) -> Result<WalkPage, Halt> {
+pub(super) fn versions(state: &dyn CatalogRead, shard: &ShardContext, query: &WalkVersions) -> Result<WalkPage, Halt> {
     let bucket = query.scope.bucket;
     let range =
         CursorRange { scope: query.scope, from: query.from.clone(), until: query.until.clone(), ..Default::default() };
@@ -67,7 +63,7 @@ struct KeyFacts {
 
 impl KeyFacts {
     /// Reads the facts again for each page, because clients may have deleted the versions of the previous page.
-    fn read<S: CatalogRead>(state: &S, bucket: BucketId, first: &WalkedVersion) -> Result<Self, ReadError> {
+    fn read(state: &dyn CatalogRead, bucket: BucketId, first: &WalkedVersion) -> Result<Self, ReadError> {
         let own = version_key(bucket, &first.key, first.row.order);
         let head = find_head(state, bucket, &first.key)?.ok_or_else(|| contradiction(&own, "the key has no head"))?;
         let mut facts = Self { latest: head.latest, versions: head.versions, successor: None, newer: 0 };
@@ -98,13 +94,13 @@ impl KeyFacts {
 }
 
 /// Lists the shares that have bytes in one of the query's classes.
-pub(super) fn shares<S: CatalogRead>(
-    state: &S,
+pub(super) fn shares(
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     query: &ListSharesWithClasses,
 ) -> Result<SharePage, Halt> {
     let range = rest_of(prefix_range(shard_prefix(Table::Share, shard.shard)), &share_key(shard.shard, query.after));
-    let (found, more) = page::<ShareRow, _>(state, &range, ENTRIES_PER_QUERY_MAX)?;
+    let (found, more) = page::<ShareRow>(state, &range, ENTRIES_PER_QUERY_MAX)?;
     let mut page = SharePage::default();
     for (key, row) in found {
         let bucket = BucketId(trailing_id(&key)?);

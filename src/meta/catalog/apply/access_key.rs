@@ -16,11 +16,11 @@ use crate::keys::{access_key_key, prefix_range, user_key, user_key_key};
 use crate::limits::{ACCESS_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
 use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, HolderRow};
-use crate::state::{CatalogRead, ReadError, contradiction};
+use crate::state::{ReadError, contradiction};
 
 /// Creates or replaces an access key, and returns the new version number of its row. The key's account and user must
 /// exist. A key cannot move to another account or user, and cannot change between permanent and temporary.
-pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessKey) -> Result<u64, Halt> {
+pub(super) fn put(draft: &mut Draft<'_>, command: &PutAccessKey) -> Result<u64, Halt> {
     check_name(&[&command.id])?;
     let row = &command.row;
     check_account(draft, &row.account)?;
@@ -49,7 +49,7 @@ pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccessK
     Ok(version)
 }
 
-pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteAccessKey) -> Result<(), Halt> {
+pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAccessKey) -> Result<(), Halt> {
     let key = access_key_key(&command.id);
     let Some(row) = draft.get::<AccessKeyRow>(&key)? else {
         return refuse(Refusal::NoSuchEntity);
@@ -63,7 +63,7 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
 }
 
 /// Writes an access key. For a permanent key, also writes the index entry under its user.
-pub(super) fn insert<S: CatalogRead>(draft: &mut Draft<'_, S>, id: &str, row: &AccessKeyRow) {
+pub(super) fn insert(draft: &mut Draft<'_>, id: &str, row: &AccessKeyRow) {
     if row.expires.is_none() {
         draft.put(user_key_key(&row.account, &row.user, id), &());
     }
@@ -71,11 +71,7 @@ pub(super) fn insert<S: CatalogRead>(draft: &mut Draft<'_, S>, id: &str, row: &A
 }
 
 /// Removes all permanent access keys of a user.
-pub(super) fn remove_all<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    account: &CanonicalId,
-    user: &str,
-) -> Result<(), ReadError> {
+pub(super) fn remove_all(draft: &mut Draft<'_>, account: &CanonicalId, user: &str) -> Result<(), ReadError> {
     for id in keys_of(draft, account, user)? {
         draft.delete(user_key_key(account, user, &id));
         draft.delete(access_key_key(&id));
@@ -84,11 +80,7 @@ pub(super) fn remove_all<S: CatalogRead>(
 }
 
 /// Returns the ids of a user's permanent access keys. An empty `user` stands for the account itself.
-pub(super) fn keys_of<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    account: &CanonicalId,
-    user: &str,
-) -> Result<Vec<String>, ReadError> {
+pub(super) fn keys_of(draft: &Draft<'_>, account: &CanonicalId, user: &str) -> Result<Vec<String>, ReadError> {
     let prefix = user_key_key(account, user, "");
     let range = prefix_range(prefix.to_vec());
     let rows = draft
@@ -104,7 +96,7 @@ pub(super) fn keys_of<S: CatalogRead>(
 }
 
 /// Refuses if the user would have too many permanent access keys, or too many active ones.
-fn check_count<S: CatalogRead>(draft: &Draft<'_, S>, command: &PutAccessKey) -> Result<(), Halt> {
+fn check_count(draft: &Draft<'_>, command: &PutAccessKey) -> Result<(), Halt> {
     let row = &command.row;
     let mut others = Vec::new();
     for id in keys_of(draft, &row.account, &row.user)?.iter().filter(|id| **id != command.id) {

@@ -17,10 +17,10 @@ use crate::keys::{
 };
 use crate::reply::Refusal;
 use crate::rows::{AccountAliasRow, AccountRow, AliasKind, ClusterRow};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Creates or replaces an account. An account that owns buckets cannot change its namespace.
-pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccount) -> Result<u64, Halt> {
+pub(super) fn put(draft: &mut Draft<'_>, command: &PutAccount) -> Result<u64, Halt> {
     check_name(&[&command.id.digits])?;
     if command.row.namespace.contains('\0') {
         return refuse(Refusal::OutOfBounds);
@@ -37,7 +37,7 @@ pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutAccount
     Ok(version)
 }
 
-pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteAccount) -> Result<(), Halt> {
+pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAccount) -> Result<(), Halt> {
     let id = &command.id;
     check_name(&[&id.digits])?;
     let key = account_key(id);
@@ -61,8 +61,8 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteA
 
 /// Writes the alias rows of an account and removes those of its former aliases. Refuses if another account has one of
 /// the new aliases.
-pub(super) fn claim_names<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn claim_names(
+    draft: &mut Draft<'_>,
     id: &CanonicalId,
     before: Option<&AccountRow>,
     after: &AccountRow,
@@ -95,7 +95,7 @@ fn aliases(row: &AccountRow) -> Vec<(AliasKind, String)> {
     names
 }
 
-fn has_rows<S: CatalogRead>(draft: &Draft<'_, S>, prefix: Vec<u8>) -> Result<bool, ReadError> {
+fn has_rows(draft: &Draft<'_>, prefix: Vec<u8>) -> Result<bool, ReadError> {
     let range = prefix_range(prefix);
     Ok(draft.state.scan(&range.start[..]..&range.end[..]).next().transpose()?.is_some())
 }

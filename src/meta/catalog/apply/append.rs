@@ -32,13 +32,10 @@ use crate::rows::{
     AttemptId, BodyFacts, BodyPlace, FeedEvent, Holder, InlinePlace, PartBody, PartHolder, PartRow, UploadPlace,
     UploadRow, VersionKind, VersionRow, VersioningMode,
 };
-use crate::state::{CatalogRead, contradiction};
+use crate::state::contradiction;
 
 /// Appends bytes to the latest version, or creates the object.
-pub(super) fn append_object<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &AppendObject,
-) -> Result<Published, Halt> {
+pub(super) fn append_object(draft: &mut Draft<'_>, command: &AppendObject) -> Result<Published, Halt> {
     let scope = &command.scope;
     let is_appendable = command.appendable && draft.has_reached(OBJECT_KINDS_FORMAT)?;
     if command.versioning != VersioningMode::Off && !is_appendable {
@@ -94,11 +91,7 @@ pub(super) fn append_object<S: CatalogRead>(
 }
 
 /// Returns the version with the command's bytes as one more part.
-fn with_appended_part<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &AppendObject,
-    source: VersionRow,
-) -> Result<VersionRow, Halt> {
+fn with_appended_part(draft: &mut Draft<'_>, command: &AppendObject, source: VersionRow) -> Result<VersionRow, Halt> {
     if source.appends >= APPENDS_MAX {
         return refuse(Refusal::TooManyAppends);
     }
@@ -125,7 +118,7 @@ fn with_appended_part<S: CatalogRead>(
     })
 }
 
-fn part_row<S: CatalogRead>(draft: &Draft<'_, S>, facts: &BodyFacts, body: PartBody) -> PartRow {
+fn part_row(draft: &Draft<'_>, facts: &BodyFacts, body: PartBody) -> PartRow {
     PartRow {
         attempt: AttemptId { session: draft.session, number: draft.number },
         size: facts.size,
@@ -140,8 +133,8 @@ fn part_row<S: CatalogRead>(draft: &Draft<'_, S>, facts: &BodyFacts, body: PartB
 }
 
 /// Writes the new bytes as the body of part `number`. `home` is the object key under which the part rows are stored.
-fn place_appended<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn place_appended(
+    draft: &mut Draft<'_>,
     command: &AppendObject,
     home: &ObjectKey,
     upload: UploadId,
@@ -163,11 +156,7 @@ fn place_appended<S: CatalogRead>(
 
 /// Returns the old body as a list of parts. If the body is not multipart yet, its bytes (if any) become part 1 of
 /// `command.upload`.
-fn in_parts<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &AppendObject,
-    source: &VersionRow,
-) -> Result<UploadPlace, Halt> {
+fn in_parts(draft: &mut Draft<'_>, command: &AppendObject, source: &VersionRow) -> Result<UploadPlace, Halt> {
     if let BodyPlace::Upload(place) = &source.body {
         return Ok(place.clone());
     }
@@ -183,8 +172,8 @@ fn in_parts<S: CatalogRead>(
 }
 
 /// Turns a non-multipart body into part 1. Returns `None` if the body is empty.
-fn first_part<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn first_part(
+    draft: &mut Draft<'_>,
     command: &AppendObject,
     source: &VersionRow,
 ) -> Result<Option<(PartBody, u64)>, Halt> {
@@ -214,7 +203,7 @@ fn first_part<S: CatalogRead>(
 
 /// Refuses an upload id that is already used for this object key. Otherwise the parts that already have this id would
 /// be mistaken for parts of the object.
-fn check_unused<S: CatalogRead>(draft: &Draft<'_, S>, command: &AppendObject) -> Result<(), Halt> {
+fn check_unused(draft: &Draft<'_>, command: &AppendObject) -> Result<(), Halt> {
     let (bucket, key) = (command.scope.bucket, &command.scope.key);
     let open = draft.get::<UploadRow>(&upload_key(bucket, key, command.upload))?.is_some();
     let appended = part_key(bucket, key, command.upload, APPENDED_PART_FIRST);

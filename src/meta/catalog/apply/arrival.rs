@@ -31,11 +31,10 @@ use crate::rows::{
     BodyPlace, ClearBody, Encryption, FeedEvent, FeedMark, ObjectLock, ObjectMeta, OriginalOwner, RemovalRow, Replica,
     ReservedIdRow, Retentions, Stamps, VersionRow, VersionState,
 };
-use crate::state::CatalogRead;
 
 /// Creates the arriving version. If the version already exists, merges the arriving attributes (tags, ACL, retention
 /// and legal hold) into it.
-pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive) -> Result<Arrived, Halt> {
+pub(super) fn arrive(draft: &mut Draft<'_>, command: &Arrive) -> Result<Arrived, Halt> {
     let command = &*within_format(draft, command)?;
     let (terms, state) = (&command.terms, &command.state);
     if terms.access == SenderAccess::Import {
@@ -63,7 +62,7 @@ pub(super) fn arrive<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arrive)
 }
 
 /// Returns the command without the bucket's defaults, if the shard's format does not know them.
-fn within_format<'a, S: CatalogRead>(draft: &Draft<'_, S>, command: &'a Arrive) -> Result<Cow<'a, Arrive>, Halt> {
+fn within_format<'a>(draft: &Draft<'_>, command: &'a Arrive) -> Result<Cow<'a, Arrive>, Halt> {
     let has_defaults = command.replacements.sealed_facts.is_some() || command.replacements.retention.is_some();
     if !has_defaults || draft.has_reached(REPLICA_DEFAULTS_FORMAT)? {
         return Ok(Cow::Borrowed(command));
@@ -80,10 +79,7 @@ pub(super) fn added_encryption(command: &Arrive) -> Option<&Encryption> {
 
 /// Removes a version. Writes a removal row even if this bucket does not have the version, because the version may still
 /// arrive later.
-pub(super) fn arrive_removal<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &ArriveRemoval,
-) -> Result<Arrived, Halt> {
+pub(super) fn arrive_removal(draft: &mut Draft<'_>, command: &ArriveRemoval) -> Result<Arrived, Halt> {
     let (terms, order) = (&command.terms, command.order);
     let (scope, source) = (&terms.scope, &terms.sender.source);
     let mut share = sender::enter(draft, terms)?;
@@ -137,7 +133,7 @@ fn has_bypassed(removal: &RemovalRow, version: &VersionRow, now: UnixMillis) -> 
 }
 
 /// Marks a replica whose source has removed the version. Changes nothing that a client can see.
-pub(super) fn note_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteRemoval) -> Result<Arrived, Halt> {
+pub(super) fn note_removal(draft: &mut Draft<'_>, command: &NoteRemoval) -> Result<Arrived, Halt> {
     let terms = &command.terms;
     sender::enter(draft, terms)?;
     let key = version_key(terms.scope.bucket, &terms.scope.key, command.order);
@@ -157,7 +153,7 @@ pub(super) fn note_removal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &N
 }
 
 /// Refuses the state of an arriving version if it is invalid or too large, or if its timestamps lie in the future.
-pub(super) fn check_state<S: CatalogRead>(draft: &Draft<'_, S>, command: &Arrive) -> Result<(), Halt> {
+pub(super) fn check_state(draft: &Draft<'_>, command: &Arrive) -> Result<(), Halt> {
     let (terms, state) = (&command.terms, &command.state);
     let foreign_id = foreign_id_of(draft, state)?;
     let is_id_valid = !state.order.is_reserved_id()
@@ -180,20 +176,12 @@ pub(super) fn check_state<S: CatalogRead>(draft: &Draft<'_, S>, command: &Arrive
 }
 
 /// Returns the id from another store, if the state has one and the shard's format knows such ids.
-fn foreign_id_of<'a, S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    state: &'a VersionState,
-) -> Result<Option<&'a ForeignId>, Halt> {
+fn foreign_id_of<'a>(draft: &Draft<'_>, state: &'a VersionState) -> Result<Option<&'a ForeignId>, Halt> {
     let is_known = state.foreign_id.is_some() && draft.has_reached(MIGRATION_FORMAT)?;
     Ok(state.foreign_id.as_ref().filter(|_| is_known))
 }
 
-fn is_removed<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    share: &Share,
-    terms: &ArrivalTerms,
-    order: VersionOrder,
-) -> Result<bool, Halt> {
+fn is_removed(draft: &Draft<'_>, share: &Share, terms: &ArrivalTerms, order: VersionOrder) -> Result<bool, Halt> {
     if share.row.removals == 0 || Bug::LatePutAfterDelete.is_planted() {
         return Ok(false);
     }
@@ -207,8 +195,8 @@ pub(super) fn check_lockable(terms: &ArrivalTerms, version: &VersionRow) -> Resu
 }
 
 /// Merges the arriving attributes into a version that this bucket already has.
-fn change<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn change(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     command: &Arrive,
     mut version: VersionRow,
@@ -230,11 +218,7 @@ fn change<S: CatalogRead>(
 }
 
 /// Refuses unless the sender may change `version`, and the command describes this very version.
-fn check_same_version<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    command: &Arrive,
-    version: &VersionRow,
-) -> Result<(), Halt> {
+fn check_same_version(draft: &Draft<'_>, command: &Arrive, version: &VersionRow) -> Result<(), Halt> {
     sender::check_access(draft, &command.terms, version)?;
     let is_same = VersionState::of(version.clone()).is_same_version(&command.state);
     if is_same { Ok(()) } else { refuse(Refusal::VersionConflict) }
@@ -242,8 +226,8 @@ fn check_same_version<S: CatalogRead>(
 
 /// Gives a version the arriving copy of its bytes. The old body becomes garbage. Clients see the same version as
 /// before, so there is no feed row.
-fn replace_body<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn replace_body(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     command: &Arrive,
     version: VersionRow,
@@ -267,11 +251,7 @@ fn replace_body<S: CatalogRead>(
 }
 
 /// Stores the arriving body. Returns `None` if the version needs bytes that the command did not bring.
-pub(super) fn take_body<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    command: &Arrive,
-) -> Result<Option<BodyPlace>, Halt> {
+pub(super) fn take_body(draft: &mut Draft<'_>, share: &mut Share, command: &Arrive) -> Result<Option<BodyPlace>, Halt> {
     let (scope, state) = (&command.terms.scope, &command.state);
     let body = match (&command.body, state.is_marker()) {
         (ArrivingBody::ChangeOnly, _) | (ArrivingBody::Absent, false) => return Ok(None),
@@ -290,12 +270,7 @@ pub(super) fn take_body<S: CatalogRead>(
 /// Writes a feed row for a version that was fetched back, as if a client had changed the version. The bucket's other
 /// destinations might never have received the version or its last change. The event is `Changed` and not `Published`,
 /// so that the body is sent only to the destinations that lack it.
-fn feed_restored<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    terms: &ArrivalTerms,
-    version: &mut VersionRow,
-) {
+fn feed_restored(draft: &mut Draft<'_>, share: &mut Share, terms: &ArrivalTerms, version: &mut VersionRow) {
     version.feed = share.feed(draft, &terms.scope.key, version, FeedEvent::Changed);
 }
 
@@ -344,7 +319,7 @@ pub(super) fn merge(version: &mut VersionRow, state: &VersionState, now: UnixMil
 }
 
 /// Creates a version that this bucket lacks. Returns `Arrived::Missing` if the command did not bring the needed body.
-fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, command: &Arrive) -> Result<Arrived, Halt> {
+fn create(draft: &mut Draft<'_>, share: &mut Share, command: &Arrive) -> Result<Arrived, Halt> {
     let (terms, scope, state) = (&command.terms, &command.terms.scope, &command.state);
     let Some(body) = take_body(draft, share, command)? else { return Ok(Arrived::Missing) };
     if let Some(id) = state.reserved_id

@@ -28,10 +28,10 @@ use crate::reply::{Refusal, WrongPart};
 use crate::rows::{
     ArrivingUploadRow, BodyPlace, BucketAddress, GarbageRow, PartIndex, PartRow, UploadGarbage, UploadPlace,
 };
-use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
+use crate::state::{ReadError, contradiction, decode_row};
 
 /// Begins an arriving upload. If the version already has one, returns the id of that upload instead.
-pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArrivingUpload) -> Result<UploadId, Halt> {
+pub(super) fn begin(draft: &mut Draft<'_>, command: &BeginArrivingUpload) -> Result<UploadId, Halt> {
     let terms = &command.terms;
     let mut share = sender::enter(draft, terms)?;
     sender::check_not_ahead(draft, terms, command.order.time)?;
@@ -54,7 +54,7 @@ pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginArr
 }
 
 /// Writes a part. An earlier part with the same number becomes garbage.
-pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ArrivePart) -> Result<(), Halt> {
+pub(super) fn add_part(draft: &mut Draft<'_>, command: &ArrivePart) -> Result<(), Halt> {
     let (terms, part) = (&command.terms, &command.part);
     let share = sender::enter(draft, terms)?;
     let is_valid = (1..=PART_ROW_NUMBER_MAX).contains(&part.number)
@@ -86,7 +86,7 @@ pub(super) fn add_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Arriv
 }
 
 /// Ends an upload without making a version. Also succeeds if the upload has already ended.
-pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArrivingUpload) -> Result<(), Halt> {
+pub(super) fn abort(draft: &mut Draft<'_>, command: &AbortArrivingUpload) -> Result<(), Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let row = draft.get::<ArrivingUploadRow>(&row_key(&command.scope, command.order))?;
     if let Some(row) = row.filter(|row| row.upload == command.upload) {
@@ -98,8 +98,8 @@ pub(super) fn abort<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortArr
 
 /// Aborts the sender's upload of a version. The upload is no longer needed, because the version now exists in this
 /// bucket or was removed.
-pub(super) fn discard_unneeded<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn discard_unneeded(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     terms: &ArrivalTerms,
     order: VersionOrder,
@@ -116,8 +116,8 @@ pub(super) fn discard_unneeded<S: CatalogRead>(
 /// Ends an upload and returns its parts as the body of the arriving version. For a multipart version, the upload must
 /// have exactly the parts that are listed in the version's state. Any other large version is cut into arbitrary pieces
 /// for the transfer, so only its total length is checked.
-pub(super) fn finish<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn finish(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     command: &Arrive,
     upload: UploadId,
@@ -169,8 +169,8 @@ fn row_key(scope: &KeyScope, order: VersionOrder) -> Bytes {
     arriving_upload_key(scope.bucket, &scope.key, order)
 }
 
-fn find<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+fn find(
+    draft: &Draft<'_>,
     terms: &ArrivalTerms,
     order: VersionOrder,
     upload: UploadId,
@@ -181,8 +181,8 @@ fn find<S: CatalogRead>(
     }
 }
 
-fn discard<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn discard(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     scope: &KeyScope,
     order: VersionOrder,
@@ -195,7 +195,7 @@ fn discard<S: CatalogRead>(
     remove_row(draft, share, row_key(scope, order))
 }
 
-fn remove_row<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, key: Bytes) -> Result<(), ReadError> {
+fn remove_row(draft: &mut Draft<'_>, share: &mut Share, key: Bytes) -> Result<(), ReadError> {
     let left = share.row.arriving_uploads.checked_sub(1);
     share.row.arriving_uploads = left.ok_or_else(|| contradiction(&key, "the share counts no arriving uploads"))?;
     draft.delete(key);

@@ -16,7 +16,7 @@ use crate::keys::{degraded_key, run_key, run_page_key};
 use crate::limits::BLOBS_PER_PAGE;
 use crate::reply::Refusal;
 use crate::rows::{BlobPlace, DegradedRow, Holder, RunPageRow, RunRow};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// A blob in a live run. A run is *live* if it belongs to a version or part.
 pub(super) struct BlobEdit<'a> {
@@ -31,11 +31,7 @@ pub(super) struct BlobEdit<'a> {
 
 impl<'a> BlobEdit<'a> {
     /// Finds a blob. Returns `None` if the run is garbage or gone, or does not contain the blob.
-    pub(super) fn find<S: CatalogRead>(
-        draft: &Draft<'_, S>,
-        label: &'a Label,
-        blob: BlobId,
-    ) -> Result<Option<Self>, Halt> {
+    pub(super) fn find(draft: &Draft<'_>, label: &'a Label, blob: BlobId) -> Result<Option<Self>, Halt> {
         if !draft.shard.range.contains(label.bucket, label.key.as_bytes()) {
             return refuse(Refusal::WrongShard);
         }
@@ -65,11 +61,7 @@ impl<'a> BlobEdit<'a> {
 
     /// Replaces the blob's entry with `after`, and updates the blob counts of the placement groups and the run's
     /// `DegradedRow`.
-    pub(super) fn store<S: CatalogRead>(
-        mut self,
-        draft: &mut Draft<'_, S>,
-        after: &BlobPlace,
-    ) -> Result<(), ReadError> {
+    pub(super) fn store(mut self, draft: &mut Draft<'_>, after: &BlobPlace) -> Result<(), ReadError> {
         let Label { bucket, key, run } = self.label;
         let before = self.place().clone();
         draft.uncount_blob(&before)?;
@@ -90,11 +82,7 @@ impl<'a> BlobEdit<'a> {
         Ok(())
     }
 
-    fn update_degraded_row<S: CatalogRead>(
-        &self,
-        draft: &mut Draft<'_, S>,
-        after: &BlobPlace,
-    ) -> Result<(), ReadError> {
+    fn update_degraded_row(&self, draft: &mut Draft<'_>, after: &BlobPlace) -> Result<(), ReadError> {
         let row_key = degraded_key(draft.shard.shard, self.label.bucket, &self.label.key, self.label.run);
         let mut row: DegradedRow = draft.get(&row_key)?.unwrap_or_default();
         let ordinal = self.ordinal();

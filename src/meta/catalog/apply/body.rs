@@ -17,11 +17,11 @@ use crate::keys::{inline_key, run_key};
 use crate::limits::INLINE_BYTES_MAX;
 use crate::reply::Refusal;
 use crate::rows::{BodyPlace, Holder, InlinePlace, RunPlace, RunPlaces, TierPlace, UploadPlace, VersionRow};
-use crate::state::{CatalogRead, ReadError, contradiction};
+use crate::state::{ReadError, contradiction};
 
 /// Stores `body` as the body of the version that `order` identifies.
-pub(super) fn place_body<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn place_body(
+    draft: &mut Draft<'_>,
     scope: &KeyScope,
     body: &Body,
     order: VersionOrder,
@@ -41,8 +41,8 @@ pub(super) fn place_body<S: CatalogRead>(
 }
 
 /// Moves a body from version `source` of the object key `from` to the version `order` of the object key `to`.
-pub(super) fn move_body<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn move_body(
+    draft: &mut Draft<'_>,
     bucket: BucketId,
     from: &ObjectKey,
     source: &VersionRow,
@@ -76,6 +76,6 @@ pub(super) fn move_body<S: CatalogRead>(
 }
 
 /// Reads an inline body that must exist, because another row refers to it.
-pub(super) fn inline_bytes<S: CatalogRead>(draft: &Draft<'_, S>, key: &Bytes) -> Result<Bytes, ReadError> {
+pub(super) fn inline_bytes(draft: &Draft<'_>, key: &Bytes) -> Result<Bytes, ReadError> {
     draft.state.get(key)?.ok_or_else(|| contradiction(key, "another row refers to this row, but it does not exist"))
 }

@@ -17,11 +17,10 @@ use crate::reply::{BucketChanged, Refusal};
 use crate::rows::{
     AccountRow, BucketDocumentRow, BucketNameRow, BucketRow, BucketSettings, BucketState, DeletedBucketRow,
 };
-use crate::state::CatalogRead;
 
 /// Creates a bucket. The shards that hold object keys learn of the bucket only later, from a `RecordConfiguration`
 /// command.
-pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateBucket) -> Result<BucketChanged, Halt> {
+pub(super) fn create(draft: &mut Draft<'_>, command: &CreateBucket) -> Result<BucketChanged, Halt> {
     let documents = &command.documents;
     let bad_document = |(_, document): &(_, bytes::Bytes)| document.len() > DOCUMENT_BYTES_MAX;
     if command.namespace.contains('\0') || command.name.as_str().is_empty() || documents.iter().any(bad_document) {
@@ -65,7 +64,7 @@ pub(super) fn create<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateB
 
 /// Adds the owner's default compartment. The shard does this, so that buckets made by a migration or for replication
 /// get the default too.
-fn first_settings<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket) -> Result<BucketSettings, Halt> {
+fn first_settings(draft: &Draft<'_>, command: &CreateBucket) -> Result<BucketSettings, Halt> {
     let mut settings = command.settings.clone();
     if draft.has_reached(COMPARTMENT_FORMAT)? {
         let owner = draft.get::<AccountRow>(&account_key(&command.owner))?;
@@ -75,7 +74,7 @@ fn first_settings<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket) 
 }
 
 /// Returns the refusal to send when the bucket name is already taken.
-fn name_taken<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket, bucket: BucketId) -> Result<Refusal, Halt> {
+fn name_taken(draft: &Draft<'_>, command: &CreateBucket, bucket: BucketId) -> Result<Refusal, Halt> {
     let row: BucketRow = draft.required(&bucket_key(bucket))?;
     Ok(match row.state {
         _ if row.owner != command.owner => Refusal::BucketExists,
@@ -85,10 +84,7 @@ fn name_taken<S: CatalogRead>(draft: &Draft<'_, S>, command: &CreateBucket, buck
 }
 
 /// Sets or removes a sub-resource of a bucket, such as its policy.
-pub(super) fn set_document<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &SetBucketDocument,
-) -> Result<BucketChanged, Halt> {
+pub(super) fn set_document(draft: &mut Draft<'_>, command: &SetBucketDocument) -> Result<BucketChanged, Halt> {
     if command.document.as_ref().is_some_and(|document| document.len() > DOCUMENT_BYTES_MAX) {
         return refuse(Refusal::OutOfBounds);
     }
@@ -122,10 +118,7 @@ pub(super) fn set_document<S: CatalogRead>(
 }
 
 /// Begins the deletion of a bucket, or cancels the deletion.
-pub(super) fn set_state<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &SetBucketState,
-) -> Result<BucketChanged, Halt> {
+pub(super) fn set_state(draft: &mut Draft<'_>, command: &SetBucketState) -> Result<BucketChanged, Halt> {
     let key = bucket_key(command.bucket);
     let Some(mut row) = draft.get::<BucketRow>(&key)? else {
         return refuse(Refusal::NoSuchBucket);
@@ -145,10 +138,7 @@ pub(super) fn set_state<S: CatalogRead>(
 
 /// Removes a bucket. The sender of the command must first have closed the bucket to writes in every shard ("sealed"
 /// it). A `DeletedBucketRow` stays until the shards have removed their seals.
-pub(super) fn finish_delete<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &FinishDeleteBucket,
-) -> Result<(), Halt> {
+pub(super) fn finish_delete(draft: &mut Draft<'_>, command: &FinishDeleteBucket) -> Result<(), Halt> {
     let key = bucket_key(command.bucket);
     let Some(row) = draft.get::<BucketRow>(&key)? else { return Ok(()) };
     if row.state != BucketState::Deleting {
@@ -162,6 +152,6 @@ pub(super) fn finish_delete<S: CatalogRead>(
     forget_bucket(draft, command.bucket)
 }
 
-fn changed<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId, config_version: ConfigVersion) -> BucketChanged {
+fn changed(draft: &Draft<'_>, bucket: BucketId, config_version: ConfigVersion) -> BucketChanged {
     BucketChanged { bucket, config_version, at: draft.index, ..BucketChanged::default() }
 }

@@ -13,10 +13,10 @@ use crate::format::GUARDS_FORMAT;
 use crate::keys::version_key;
 use crate::reply::Refusal;
 use crate::rows::VersionRow;
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Compares the objects that the gateway has checked with their present rows.
-pub(super) fn verify<S: CatalogRead>(draft: &Draft<'_, S>, body: &CommandBody) -> Result<(), Halt> {
+pub(super) fn verify(draft: &Draft<'_>, body: &CommandBody) -> Result<(), Halt> {
     let Some((scope, objects)) = body.checked_objects() else { return Ok(()) };
     if objects.is_empty() || !draft.has_reached(GUARDS_FORMAT)? {
         return Ok(());
@@ -30,8 +30,8 @@ pub(super) fn verify<S: CatalogRead>(draft: &Draft<'_, S>, body: &CommandBody) -
     Ok(())
 }
 
-fn present_version<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+fn present_version(
+    draft: &Draft<'_>,
     scope: &KeyScope,
     object: &CheckedObject,
 ) -> Result<Option<VersionRow>, ReadError> {

@@ -14,9 +14,9 @@ use crate::command::{ChangeClasses, ClassChange, KeyScope};
 use crate::keys::{head_key, version_key};
 use crate::reply::{Acted, ActionOutcome, Refusal};
 use crate::rows::{FeedEvent, HeadRow, HeadSummary, LifecycleCause, VersionRow};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
-pub(super) fn change_classes<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ChangeClasses) -> Result<Acted, Halt> {
+pub(super) fn change_classes(draft: &mut Draft<'_>, command: &ChangeClasses) -> Result<Acted, Halt> {
     let decisions: Vec<_> = command.changes.iter().map(|change| &change.decision).collect();
     let mut share = decision::enter_all(draft, &decisions)?;
     let mut acted = Acted::default();
@@ -30,11 +30,7 @@ pub(super) fn change_classes<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     Ok(acted)
 }
 
-fn change_one<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    change: &ClassChange,
-) -> Result<ActionOutcome, Halt> {
+fn change_one(draft: &mut Draft<'_>, share: &mut Share, change: &ClassChange) -> Result<ActionOutcome, Halt> {
     let version = decision::require(draft, share, &change.decision)?;
     if version.is_marker() {
         return refuse(Refusal::IsDeleteMarker);
@@ -44,8 +40,8 @@ fn change_one<S: CatalogRead>(
 }
 
 /// Writes `version` with the class `class`. If that is a new class, also updates the head, the usage and the feed.
-pub(super) fn store<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn store(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     scope: &KeyScope,
     mut version: VersionRow,

@@ -6,9 +6,8 @@ use crate::command::{AcceptClock, NoteClock};
 use crate::keys::clock_key;
 use crate::reply::Refusal;
 use crate::rows::ClockRow;
-use crate::state::CatalogRead;
 
-pub(super) fn note<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteClock) -> Result<(), Halt> {
+pub(super) fn note(draft: &mut Draft<'_>, command: &NoteClock) -> Result<(), Halt> {
     let key = clock_key(draft.shard.shard);
     if draft.get::<ClockRow>(&key)? != command.replaces {
         return refuse(Refusal::SourceChanged);
@@ -17,7 +16,7 @@ pub(super) fn note<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteClock
     Ok(())
 }
 
-pub(super) fn accept<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AcceptClock) -> Result<(), Halt> {
+pub(super) fn accept(draft: &mut Draft<'_>, command: &AcceptClock) -> Result<(), Halt> {
     draft.put(clock_key(draft.shard.shard), &ClockRow::agreeing(command.time));
     Ok(())
 }

@@ -17,10 +17,9 @@ use crate::limits::{
 };
 use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, AccountRow, ClusterRow, Contest, MapRow};
-use crate::state::CatalogRead;
 
 /// Creates the cluster with its root account.
-pub(super) fn init<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &InitCluster) -> Result<(), Halt> {
+pub(super) fn init(draft: &mut Draft<'_>, command: &InitCluster) -> Result<(), Halt> {
     if let Some(row) = draft.get::<ClusterRow>(&cluster_key())? {
         return if row.cluster == command.cluster { Ok(()) } else { refuse(Refusal::ClusterExists) };
     }
@@ -46,7 +45,7 @@ pub(super) fn init<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &InitClust
 
 /// Replaces the map of placement groups, the map of shards, or both at once. Refuses if a map has changed after the
 /// sender read it. The map's epoch (version number) then differs from the expected one. P2: epochs only grow.
-pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMaps) -> Result<(), Halt> {
+pub(super) fn set_maps(draft: &mut Draft<'_>, command: &SetMaps) -> Result<(), Halt> {
     let mut kinds = BTreeSet::new();
     for change in &command.maps {
         if !kinds.insert(change.kind) || change.document.len() > DOCUMENT_BYTES_MAX {
@@ -65,10 +64,7 @@ pub(super) fn set_maps<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetMa
 /// Adds a certificate to the list of revoked ones. Expired certificates stay in the list until it is full. Removing
 /// them earlier would be a needless risk: if the clock is wrong, a certificate could be removed before it has really
 /// expired, and would then work again.
-pub(super) fn revoke_certificate<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &RevokeCertificate,
-) -> Result<(), Halt> {
+pub(super) fn revoke_certificate(draft: &mut Draft<'_>, command: &RevokeCertificate) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     row.revoked.entry(command.serial.clone()).or_insert(command.expires);
     if row.revoked.len() > REVOKED_CERTIFICATES_MAX {
@@ -82,7 +78,7 @@ pub(super) fn revoke_certificate<S: CatalogRead>(
 }
 
 /// Changes the cluster keys. The id of every key that was ever in use stays in the row.
-pub(super) fn set_keys<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetClusterKeys) -> Result<(), Halt> {
+pub(super) fn set_keys(draft: &mut Draft<'_>, command: &SetClusterKeys) -> Result<(), Halt> {
     let Some(row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     let stored = row.keys.clone().unwrap_or_default();
     if row.cluster_key_id == command.present && stored == command.keys {
@@ -102,7 +98,7 @@ pub(super) fn set_keys<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetCl
 }
 
 /// Begins or ends the contest for a partner. A contest keeps its first evidence.
-pub(super) fn set_contest<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetContest) -> Result<(), Halt> {
+pub(super) fn set_contest(draft: &mut Draft<'_>, command: &SetContest) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     let position = row.contests.iter().position(|contest| contest.kind == command.kind && contest.name == command.name);
     match (position, command.evidence.clone()) {
@@ -122,7 +118,7 @@ pub(super) fn set_contest<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Se
 
 /// Ends the restore from a backup, so that fragments may be deleted again. Changes nothing in a cluster that was never
 /// restored.
-pub(super) fn finish_restore<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Result<(), Halt> {
+pub(super) fn finish_restore(draft: &mut Draft<'_>) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<ClusterRow>(&cluster_key())? else { return refuse(Refusal::ForeignCluster) };
     if let Some(restore) = &mut row.restore {
         restore.is_finished = true;

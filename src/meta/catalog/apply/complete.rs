@@ -25,10 +25,7 @@ use crate::rows::{
 };
 use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
 
-pub(super) fn complete_upload<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &CompleteUpload,
-) -> Result<Completed, Halt> {
+pub(super) fn complete_upload(draft: &mut Draft<'_>, command: &CompleteUpload) -> Result<Completed, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let mut edit = KeyEdit::read(draft, scope, command.versioning)?;
@@ -78,11 +75,7 @@ pub(super) fn complete_upload<S: CatalogRead>(
 /// 2. The shard loses its newest changes (`cairn admin metadata recover`), so the upload is open again.
 /// 3. Replication fetches the lost version back, with its id.
 /// 4. A client completes the upload a second time.
-fn usable_id<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    command: &CompleteUpload,
-    id: VersionOrder,
-) -> Result<Option<VersionOrder>, ReadError> {
+fn usable_id(draft: &Draft<'_>, command: &CompleteUpload, id: VersionOrder) -> Result<Option<VersionOrder>, ReadError> {
     if command.versioning != VersioningMode::Enabled || !id.is_reserved_id() {
         return Ok(None);
     }
@@ -91,7 +84,7 @@ fn usable_id<S: CatalogRead>(
 }
 
 /// Gives a repeated CompleteMultipartUpload the same reply as the first call.
-fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, scope: &KeyScope, upload: UploadId) -> Result<Completed, Halt> {
+fn repeated(draft: &Draft<'_>, scope: &KeyScope, upload: UploadId) -> Result<Completed, Halt> {
     match find_by_upload(draft.state, scope, upload)? {
         Some(version) => Ok(completed(&version)),
         None => refuse(Refusal::NoSuchUpload),
@@ -100,7 +93,7 @@ fn repeated<S: CatalogRead>(draft: &Draft<'_, S>, scope: &KeyScope, upload: Uplo
 
 /// Finds the version that an upload has created. Looks only at the key's newest versions.
 pub(crate) fn find_by_upload(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     scope: &KeyScope,
     upload: UploadId,
 ) -> Result<Option<VersionRow>, ReadError> {
@@ -121,7 +114,7 @@ fn completed(version: &VersionRow) -> Completed {
 
 /// Builds the `PartIndex` for the listed parts. Refuses if a part is out of order, is too small, or was replaced after
 /// the gateway read it.
-fn verify_parts<S: CatalogRead>(draft: &Draft<'_, S>, command: &CompleteUpload) -> Result<PartIndex, Halt> {
+fn verify_parts(draft: &Draft<'_>, command: &CompleteUpload) -> Result<PartIndex, Halt> {
     check_list(&command.parts)?;
     let bytes_min = match command.part_bytes_min {
         Some(bytes) if draft.has_reached(GUARDS_FORMAT)? => bytes,
@@ -171,7 +164,7 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    fn new<S: CatalogRead>(draft: &Draft<'a, S>, command: &CompleteUpload) -> Result<Self, ReadError> {
+    fn new(draft: &Draft<'a>, command: &CompleteUpload) -> Result<Self, ReadError> {
         let rows = part_rows(draft.state, command, command.upload);
         Ok(Self { rows: rows.peekable() })
     }
@@ -195,7 +188,7 @@ impl<'a> Parts<'a> {
 
 type PartRows<'a> = Box<dyn Iterator<Item = Result<(u16, PartRow), ReadError>> + 'a>;
 
-fn part_rows<'a, S: CatalogRead>(state: &'a S, command: &CompleteUpload, upload: UploadId) -> PartRows<'a> {
+fn part_rows<'a>(state: &'a dyn CatalogRead, command: &CompleteUpload, upload: UploadId) -> PartRows<'a> {
     let range = prefix_range(parts_prefix(command.scope.bucket, &command.scope.key, upload));
     Box::new(state.scan(&range.start[..]..&range.end[..]).map(|row| {
         let (key, value) = row?;

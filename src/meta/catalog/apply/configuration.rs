@@ -25,10 +25,9 @@ use crate::keys::{
 use crate::limits::BUCKETS_FORGOTTEN_MAX;
 use crate::reply::Refusal;
 use crate::rows::{Amount, BucketGarbage, ForgottenBucketsRow, GarbageRow, ShareRow, ShareState};
-use crate::state::CatalogRead;
 
 /// Records a bucket's configuration version. Creates the share if the shard does not know the bucket.
-pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordConfiguration) -> Result<(), Halt> {
+pub(super) fn record(draft: &mut Draft<'_>, command: &RecordConfiguration) -> Result<(), Halt> {
     let scope = command.scope;
     let row = share_or_new(draft, scope.bucket, command.known_at)?;
     let mut row = check_share(Some(row), scope.bucket, scope.config_version)?;
@@ -40,7 +39,7 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordC
 /// Seals or unseals a share. Sealing is refused if the bucket still has versions or delete markers in this shard. Open
 /// uploads do not prevent sealing: they become garbage. A delayed command cannot undo a newer one: the delayed command
 /// has an old configuration version, and is refused.
-pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucket) -> Result<(), Halt> {
+pub(super) fn seal(draft: &mut Draft<'_>, command: &SealBucket) -> Result<(), Halt> {
     let scope = command.scope;
     let mut row = share_or_new(draft, scope.bucket, command.known_at)?;
     if scope.config_version < row.config_version {
@@ -68,7 +67,7 @@ pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealBucke
 }
 
 /// Forgets deleted buckets. A data shard removes their seals; the root shard removes the `DeletedBucketRow` of each.
-pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetBuckets) -> Result<(), Halt> {
+pub(super) fn forget(draft: &mut Draft<'_>, command: &ForgetBuckets) -> Result<(), Halt> {
     if command.buckets.len() > BUCKETS_FORGOTTEN_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -99,11 +98,7 @@ pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetB
 }
 
 /// Deletes all that the shard keeps of a deleted bucket.
-pub(super) fn delete_share<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    bucket: BucketId,
-    row: &ShareRow,
-) -> Result<(), Halt> {
+pub(super) fn delete_share(draft: &mut Draft<'_>, bucket: BucketId, row: &ShareRow) -> Result<(), Halt> {
     delete_feed(draft, bucket, row);
     tombstone::delete_all(draft, bucket, row);
     quota::forget_share(draft, row)?;
@@ -113,7 +108,7 @@ pub(super) fn delete_share<S: CatalogRead>(
 
 /// Deletes the feed of a deleted bucket, and the feed's readers. This happens even if some changes have not reached
 /// their destinations.
-fn delete_feed<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId, share: &ShareRow) {
+fn delete_feed(draft: &mut Draft<'_>, bucket: BucketId, share: &ShareRow) {
     let shard = draft.shard.shard;
     let keys = draft.shard.range.clone().within(bucket);
     removal::forget_bucket(draft, bucket, share);
@@ -128,7 +123,7 @@ fn delete_feed<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId, share
 
 /// Creates the share of a bucket that the shard does not know. Refuses if the bucket might have been deleted and
 /// forgotten after the sender looked it up.
-fn new_share<S: CatalogRead>(draft: &Draft<'_, S>, known_at: LogIndex) -> Result<ShareRow, Halt> {
+fn new_share(draft: &Draft<'_>, known_at: LogIndex) -> Result<ShareRow, Halt> {
     let forgotten = forgotten(draft)?;
     if known_at < forgotten {
         return Err(Refusal::LookupTooOld(forgotten).into());
@@ -137,18 +132,14 @@ fn new_share<S: CatalogRead>(draft: &Draft<'_, S>, known_at: LogIndex) -> Result
 }
 
 /// Returns an index in the root shard's log: that of the newest deletion whose bucket this shard has forgotten.
-fn forgotten<S: CatalogRead>(draft: &Draft<'_, S>) -> Result<LogIndex, Halt> {
+fn forgotten(draft: &Draft<'_>) -> Result<LogIndex, Halt> {
     let row = draft.get::<ForgottenBucketsRow>(&forgotten_key(draft.shard.shard))?;
     Ok(row.map(|row| row.deleted).unwrap_or_default())
 }
 
 /// Reads the share of a bucket, or creates it. `known_at` is an index in the root shard's log at which the bucket
 /// existed: see [`RecordConfiguration`].
-pub(super) fn share_or_new<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    bucket: BucketId,
-    known_at: LogIndex,
-) -> Result<ShareRow, Halt> {
+pub(super) fn share_or_new(draft: &Draft<'_>, bucket: BucketId, known_at: LogIndex) -> Result<ShareRow, Halt> {
     if !draft.shard.range.overlaps(bucket) {
         return refuse(Refusal::WrongShard);
     }

@@ -21,7 +21,7 @@ use crate::keys::{ObjectRowKey, Table, object_prefix, prefix_range, version_key}
 use crate::limits::{ACTIONS_PER_COMMAND_MAX, NEWER_NONCURRENT_MAX};
 use crate::reply::{ActionOutcome, Refusal};
 use crate::rows::{HeadRow, VersionRow};
-use crate::state::{CatalogRead, ReadError, contradiction};
+use crate::state::{ReadError, contradiction};
 
 /// Checks the decisions on the versions of one key, against the state before the command.
 pub(super) struct KeyCheck {
@@ -32,18 +32,14 @@ pub(super) struct KeyCheck {
 
 /// Returns the version of a decision, or refuses with [`Refusal::ActionRefused`]. `share` must have been entered with
 /// the decision's scope.
-pub(super) fn require<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    share: &Share,
-    decision: &Decision,
-) -> Result<VersionRow, Halt> {
+pub(super) fn require(draft: &Draft<'_>, share: &Share, decision: &Decision) -> Result<VersionRow, Halt> {
     let head = find_head(draft.state, decision.scope.bucket, &decision.scope.key)?;
     KeyCheck::new(head.as_ref()).require(draft, share, decision)
 }
 
 /// Reads the share for a command with several decisions. Refuses unless they are sorted, name each version once, and
 /// have one bucket and one configuration version.
-pub(super) fn enter_all<S: CatalogRead>(draft: &Draft<'_, S>, decisions: &[&Decision]) -> Result<Share, Halt> {
+pub(super) fn enter_all(draft: &Draft<'_>, decisions: &[&Decision]) -> Result<Share, Halt> {
     let is_sorted = decisions.is_sorted_by(|one, next| {
         (one.scope.bucket, one.scope.config_version) == (next.scope.bucket, next.scope.config_version)
             && (&one.scope.key, one.order) < (&next.scope.key, next.order)
@@ -69,9 +65,9 @@ impl KeyCheck {
     }
 
     /// Does the same as the function [`require`].
-    pub(super) fn require<S: CatalogRead>(
+    pub(super) fn require(
         &mut self,
-        draft: &Draft<'_, S>,
+        draft: &Draft<'_>,
         share: &Share,
         decision: &Decision,
     ) -> Result<VersionRow, Halt> {
@@ -90,11 +86,7 @@ impl KeyCheck {
         Ok(version)
     }
 
-    fn has_same_position<S: CatalogRead>(
-        &mut self,
-        draft: &Draft<'_, S>,
-        decision: &Decision,
-    ) -> Result<bool, ReadError> {
+    fn has_same_position(&mut self, draft: &Draft<'_>, decision: &Decision) -> Result<bool, ReadError> {
         let Decision { scope, order, position, .. } = decision;
         // A newer version can only make a noncurrent version more due.
         let is_noncurrent = position.latest != *order && position.successor.is_some();
@@ -121,8 +113,8 @@ fn has_same_attributes(version: &VersionRow, decision: &Decision) -> bool {
 }
 
 /// Refuses while a change of `version` is pending, set aside, failed or in a gap, for a reader that is not exempt.
-pub(super) fn require_delivered<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+pub(super) fn require_delivered(
+    draft: &Draft<'_>,
     share: &Share,
     decision: &Decision,
     version: &VersionRow,
@@ -137,8 +129,8 @@ pub(super) fn require_delivered<S: CatalogRead>(
 }
 
 /// Returns the next newer version of the key, as of before the command.
-pub(super) fn successor_of<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+pub(super) fn successor_of(
+    draft: &Draft<'_>,
     scope: &KeyScope,
     order: VersionOrder,
 ) -> Result<Option<VersionOrder>, ReadError> {

@@ -16,11 +16,11 @@ use crate::command::{DeleteObject, KeyScope};
 use crate::keys::version_key;
 use crate::reply::Deleted;
 use crate::rows::{FeedEvent, ObjectMeta, VersionKind, VersionRow, VersioningMode};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Deletes a key or one version. With versioning, a delete without a version id writes a delete marker. Removing a
 /// version that does not exist succeeds and changes nothing.
-pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteObject) -> Result<Deleted, Halt> {
+pub(super) fn delete_object(draft: &mut Draft<'_>, command: &DeleteObject) -> Result<Deleted, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let mut edit = KeyEdit::read(draft, &command.scope, command.versioning)?;
     let deleted = match &command.target {
@@ -51,8 +51,8 @@ pub(super) fn delete_object<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
 }
 
 /// Records the delete of a version that only the source of the bucket's migration may have.
-fn note_absent<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn note_absent(
+    draft: &mut Draft<'_>,
     command: &DeleteObject,
     share: &mut Share,
     edit: &KeyEdit,
@@ -74,8 +74,8 @@ fn note_absent<S: CatalogRead>(
 }
 
 /// Removes the null version (the version that a write without versioning creates), if there is one.
-fn remove_null<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn remove_null(
+    draft: &mut Draft<'_>,
     command: &DeleteObject,
     share: &mut Share,
     edit: &mut KeyEdit,
@@ -87,8 +87,8 @@ fn remove_null<S: CatalogRead>(
 }
 
 /// Removes a version, unless object lock (retention or a legal hold) protects it.
-fn remove<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn remove(
+    draft: &mut Draft<'_>,
     command: &DeleteObject,
     share: &mut Share,
     edit: &mut KeyEdit,
@@ -103,12 +103,7 @@ fn remove<S: CatalogRead>(
 }
 
 /// Writes a delete marker.
-fn mark<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &DeleteObject,
-    share: &mut Share,
-    edit: &mut KeyEdit,
-) -> Result<Deleted, Halt> {
+fn mark(draft: &mut Draft<'_>, command: &DeleteObject, share: &mut Share, edit: &mut KeyEdit) -> Result<Deleted, Halt> {
     let mut marker = marker(draft, edit, &command.scope, command.versioning, &command.owner);
     if !(Bug::MarkerLost.is_planted() && command.conditions.etag.is_some()) {
         edit.publish(draft, share, &mut marker, FeedEvent::Published, OldBody::Discard)?;
@@ -117,8 +112,8 @@ fn mark<S: CatalogRead>(
 }
 
 /// Builds the row of a delete marker that is newer than all versions of the key. Writes nothing.
-pub(super) fn marker<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+pub(super) fn marker(
+    draft: &Draft<'_>,
     edit: &KeyEdit,
     scope: &KeyScope,
     versioning: VersioningMode,
@@ -135,22 +130,14 @@ pub(super) fn marker<S: CatalogRead>(
 }
 
 /// Returns the version that the command addresses.
-fn find<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    command: &DeleteObject,
-    edit: &KeyEdit,
-) -> Result<Option<VersionRow>, ReadError> {
+fn find(draft: &Draft<'_>, command: &DeleteObject, edit: &KeyEdit) -> Result<Option<VersionRow>, ReadError> {
     match &command.target {
         VersionSelector::Latest | VersionSelector::Null => null_version(draft, command, edit),
         VersionSelector::Ordered(id) => find_by_id(draft.state, &command.scope, *id),
     }
 }
 
-fn null_version<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    command: &DeleteObject,
-    edit: &KeyEdit,
-) -> Result<Option<VersionRow>, ReadError> {
+fn null_version(draft: &Draft<'_>, command: &DeleteObject, edit: &KeyEdit) -> Result<Option<VersionRow>, ReadError> {
     let order = edit.head.as_ref().and_then(|head| head.null);
     let key = |order| version_key(command.scope.bucket, &command.scope.key, order);
     order.map(|order| draft.required(&key(order))).transpose()

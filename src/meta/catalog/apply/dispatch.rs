@@ -5,11 +5,10 @@ use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use crate::command::{AppliedBy, CommandBody, TypedCommand, call_handler};
 use crate::reply::{Refusal, Reply, ReplyValue};
-use crate::state::CatalogRead;
 
 /// Runs the handler of a command. A data shard (one that holds object keys) refuses commands meant for the root shard,
 /// and vice versa.
-pub(super) fn run<S: CatalogRead>(draft: &mut Draft<'_, S>, body: &CommandBody) -> Result<Reply, Halt> {
+pub(super) fn run(draft: &mut Draft<'_>, body: &CommandBody) -> Result<Reply, Halt> {
     if matches!((body.rules().shard, draft.shard.is_root()), (AppliedBy::Data, true) | (AppliedBy::Root, false)) {
         return refuse(Refusal::WrongShard);
     }

@@ -15,8 +15,8 @@ use crate::state::{CatalogRead, ReadError, Write, contradiction, read_row, requi
 
 /// A command that is being applied: the state it reads, its sender, and its changes so far. `get` and `required` return
 /// the rows as they were before the command, so a handler cannot read its own writes.
-pub(super) struct Draft<'a, S> {
-    pub(super) state: &'a S,
+pub(super) struct Draft<'a> {
+    pub(super) state: &'a dyn CatalogRead,
     pub(super) shard: &'a ShardContext,
     /// Position of the command in the shard's Raft log.
     pub(super) index: LogIndex,
@@ -44,8 +44,8 @@ pub(super) struct Draft<'a, S> {
     account_slices: BTreeMap<Bytes, Slice>,
 }
 
-impl<'a, S: CatalogRead> Draft<'a, S> {
-    pub(super) fn new(state: &'a S, shard: &'a ShardContext, index: LogIndex, command: &Command) -> Self {
+impl<'a> Draft<'a> {
+    pub(super) fn new(state: &'a dyn CatalogRead, shard: &'a ShardContext, index: LogIndex, command: &Command) -> Self {
         Self {
             state,
             shard,
@@ -170,7 +170,7 @@ impl<'a, S: CatalogRead> Draft<'a, S> {
 
 /// Returns a row of `changed`. The first use reads the row from `state`.
 fn changed_row<'a, R: Row + Default>(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     changed: &'a mut BTreeMap<Bytes, R>,
     key: Bytes,
 ) -> Result<&'a mut R, ReadError> {

@@ -21,7 +21,7 @@ use crate::keys::version_key;
 use crate::limits::{ACTIONS_PER_COMMAND_MAX, EXPIRY_STEP_BLOBS};
 use crate::reply::{Acted, ActionOutcome, Refusal};
 use crate::rows::{FeedEvent, LifecycleCause, NumberSet, Superseded, VersionRow, VersioningMode};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Expires the versions of one key, from oldest to newest.
 struct KeyExpiry<'a> {
@@ -35,14 +35,11 @@ struct KeyExpiry<'a> {
 }
 
 /// Expires versions until a key lies in another shard, or until enough blobs have become garbage for one command.
-pub(super) fn expire_versions<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &ExpireVersions,
-) -> Result<Acted, Halt> {
+pub(super) fn expire_versions(draft: &mut Draft<'_>, command: &ExpireVersions) -> Result<Acted, Halt> {
     let decisions: Vec<_> = command.versions.iter().map(|version| &version.decision).collect();
     let mut share = decision::enter_all(draft, &decisions)?;
     share.cause = Some(LifecycleCause::Expiration);
-    let is_full = |draft: &Draft<'_, S>| draft.blobs_uncounted >= EXPIRY_STEP_BLOBS;
+    let is_full = |draft: &Draft<'_>| draft.blobs_uncounted >= EXPIRY_STEP_BLOBS;
     let mut acted = Acted::default();
     for versions in command.versions.chunk_by(|one, next| one.decision.scope.key == next.decision.scope.key) {
         if is_full(draft) || !draft.shard.range.contains(share.bucket, versions[0].decision.scope.key.as_bytes()) {
@@ -68,23 +65,14 @@ pub(super) fn expire_versions<S: CatalogRead>(
 }
 
 impl<'a> KeyExpiry<'a> {
-    fn read<S: CatalogRead>(
-        draft: &Draft<'_, S>,
-        first: &'a DueVersion,
-        owner: &'a CanonicalId,
-    ) -> Result<Self, ReadError> {
+    fn read(draft: &Draft<'_>, first: &'a DueVersion, owner: &'a CanonicalId) -> Result<Self, ReadError> {
         let (scope, versioning) = (&first.decision.scope, first.versioning);
         let edit = KeyEdit::read(draft, scope, versioning)?;
         let check = KeyCheck::new(edit.head.as_ref());
         Ok(Self { scope, versioning, owner, edit, check, removed: BTreeMap::new() })
     }
 
-    fn expire<S: CatalogRead>(
-        &mut self,
-        draft: &mut Draft<'_, S>,
-        share: &mut Share,
-        decision: &Decision,
-    ) -> Result<ActionOutcome, Halt> {
+    fn expire(&mut self, draft: &mut Draft<'_>, share: &mut Share, decision: &Decision) -> Result<ActionOutcome, Halt> {
         let version = self.check.require(draft, share, decision)?;
         let is_alone = self.edit.head.as_ref().is_some_and(|head| head.versions == 1);
         let outcome = match decision.position.successor {
@@ -104,12 +92,7 @@ impl<'a> KeyExpiry<'a> {
 
     /// Hides the current version behind a delete marker. As on AWS, a null marker replaces the key's null version, even
     /// if that is an older one.
-    fn mark<S: CatalogRead>(
-        &mut self,
-        draft: &mut Draft<'_, S>,
-        share: &mut Share,
-        decision: &Decision,
-    ) -> Result<ActionOutcome, Halt> {
+    fn mark(&mut self, draft: &mut Draft<'_>, share: &mut Share, decision: &Decision) -> Result<ActionOutcome, Halt> {
         let scope = self.scope;
         let mut marker = marker(draft, &self.edit, scope, self.versioning, self.owner);
         marker.expired_up_to = Some(decision.order);
@@ -129,7 +112,7 @@ impl<'a> KeyExpiry<'a> {
 
     /// Records, in each version whose successor was removed, since when the version is noncurrent. Otherwise its days
     /// would begin again with its new successor.
-    fn keep_noncurrent_times<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>) -> Result<(), ReadError> {
+    fn keep_noncurrent_times(&mut self, draft: &mut Draft<'_>) -> Result<(), ReadError> {
         let KeyScope { bucket, key, .. } = self.scope;
         if self.edit.head.as_ref().is_none_or(|head| head.versions == 1) {
             return Ok(());
@@ -147,13 +130,13 @@ impl<'a> KeyExpiry<'a> {
     }
 }
 
-fn require_unlocked<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> Result<(), Halt> {
+fn require_unlocked(draft: &Draft<'_>, version: &VersionRow) -> Result<(), Halt> {
     check_removable(version, draft.trusted_now, Bypass::No)
         .or_else(|_| refuse(Refusal::ActionRefused(ActionOutcome::Locked)))
 }
 
 /// Aborts uploads until a key lies in another shard.
-pub(super) fn expire_uploads<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ExpireUploads) -> Result<Acted, Halt> {
+pub(super) fn expire_uploads(draft: &mut Draft<'_>, command: &ExpireUploads) -> Result<Acted, Halt> {
     let (uploads, bucket, config_version) = (&command.uploads, command.scope.bucket, command.scope.config_version);
     let scope_of = |due: &DueUpload| KeyScope { bucket, key: due.key.clone(), config_version, requester: None };
     let is_sorted = uploads.is_sorted_by(|one, next| (&one.key, one.upload) < (&next.key, next.upload));

@@ -31,7 +31,7 @@ use crate::rows::{
 use crate::state::{CatalogRead, ReadError, required_row};
 
 /// Moves cursors, writes and removes set-aside rows, and trims the feed.
-pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdvanceReader) -> Result<(), Halt> {
+pub(super) fn advance(draft: &mut Draft<'_>, command: &AdvanceReader) -> Result<(), Halt> {
     let entries = command.set_aside.len() + command.cleared.len();
     if entries > SET_ASIDE_PER_COMMAND_MAX || command.cursors.len() > usize::from(LANES) {
         return refuse(Refusal::OutOfBounds);
@@ -78,7 +78,7 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
 
 /// Removes the oldest rows of a feed, even those that some reader has not read yet. A reader that loses a change in
 /// this way is marked as having a gap. The feed keeps recording new changes.
-pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -> Result<(), Halt> {
+pub(super) fn cut(draft: &mut Draft<'_>, command: &CutFeed) -> Result<(), Halt> {
     let mut share = Share::read(draft, command.bucket)?;
     let has_removed = subscribers::remove_expired(draft, &mut share)?;
     let feed = share.feed_state();
@@ -113,11 +113,7 @@ pub(super) fn cut<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CutFeed) -
 }
 
 /// Removes the feed's rows up to and including `through`.
-pub(super) fn trim<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    through: FeedPosition,
-) -> Result<(), ReadError> {
+pub(super) fn trim(draft: &mut Draft<'_>, share: &mut Share, through: FeedPosition) -> Result<(), ReadError> {
     let (shard, bucket) = (draft.shard.shard, share.bucket);
     let feed = share.feed_state();
     if through.sequence <= feed.trimmed.sequence {
@@ -140,7 +136,7 @@ pub(super) fn trim<S: CatalogRead>(
 /// Reads the feed row with this sequence number. The row must exist, so `sequence` must be above the feed's `trimmed`
 /// position and not above its `head`.
 pub(crate) fn feed_row(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     shard: ShardId,
     bucket: BucketId,
     sequence: u64,
@@ -156,11 +152,7 @@ pub(super) fn cursor_at(position: FeedPosition, totals: &FeedTotals, lane: u8) -
 
 /// Removes the set-aside rows in `command.cleared`, and writes those in `command.set_aside`. Returns whether there was
 /// room for all new rows.
-fn edit_set_aside<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &AdvanceReader,
-    reader: &mut ReaderRow,
-) -> Result<bool, Halt> {
+fn edit_set_aside(draft: &mut Draft<'_>, command: &AdvanceReader, reader: &mut ReaderRow) -> Result<bool, Halt> {
     // Collect the edits in a map first. The command might name a version twice, and a handler cannot read its own
     // writes.
     let mut rows: BTreeMap<Bytes, Option<SetAsideRow>> = BTreeMap::new();
@@ -207,7 +199,7 @@ fn edit_set_aside<S: CatalogRead>(
 
 /// Returns whether the reader can take another set-aside row. Refused and slow changes each have their own room: large
 /// versions travel only through these rows, so refused versions must not crowd them out.
-fn has_room<S: CatalogRead>(draft: &Draft<'_, S>, reader: &ReaderRow, new: &SetAsideRow) -> Result<bool, ReadError> {
+fn has_room(draft: &Draft<'_>, reader: &ReaderRow, new: &SetAsideRow) -> Result<bool, ReadError> {
     if reader.set_aside < SET_ASIDE_PER_READER_MAX {
         return Ok(true);
     }

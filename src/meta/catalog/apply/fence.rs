@@ -14,13 +14,13 @@ use crate::keys::{Table, horizon_key, prefix_range, replies_prefix, session_key,
 use crate::limits::{FLOOR_EXCEPTIONS_MAX, SESSIONS_MAX};
 use crate::reply::Refusal;
 use crate::rows::{HorizonRow, SessionRow};
-use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
+use crate::state::{ReadError, contradiction, decode_row};
 
 /// Fences every session whose id is below `command.horizon`, unless the root shard lists the session as live.
 ///
 /// A live session has no row in this shard until it sends its first command here. Such a session gets a row now,
 /// because a session that is below the horizon and has no row counts as fenced.
-pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -> Result<(), Halt> {
+pub(super) fn fence(draft: &mut Draft<'_>, command: &Fence) -> Result<(), Halt> {
     if command.live.len() > SESSIONS_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -48,7 +48,7 @@ pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Fence) -
 }
 
 /// Removes a session's row and its stored replies.
-pub(super) fn remove_session<S: CatalogRead>(draft: &mut Draft<'_, S>, session: SessionId, row: &SessionRow) {
+pub(super) fn remove_session(draft: &mut Draft<'_>, session: SessionId, row: &SessionRow) {
     if !row.replies.is_empty() {
         draft.delete_range(prefix_range(replies_prefix(draft.shard.shard, session)));
     }
@@ -56,10 +56,7 @@ pub(super) fn remove_session<S: CatalogRead>(draft: &mut Draft<'_, S>, session: 
 }
 
 /// Returns the sessions that have a row and an id below `horizon`, in the order of their ids.
-fn sessions_below<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    horizon: SessionId,
-) -> Result<Vec<(SessionId, SessionRow)>, ReadError> {
+fn sessions_below(draft: &Draft<'_>, horizon: SessionId) -> Result<Vec<(SessionId, SessionRow)>, ReadError> {
     let start = shard_prefix(Table::Session, draft.shard.shard);
     let end = session_key(draft.shard.shard, horizon);
     draft
@@ -84,7 +81,7 @@ fn session_of(key: &Bytes) -> Result<SessionId, ReadError> {
 /// A resolved blob stays resolved, in whatever order these commands arrive. For example, the stored floor is 10 with
 /// the exception 7. A late command has the floor 8 with the exceptions 5 and 7. Blob 5 is already resolved, so the
 /// result is still floor 10 with the exception 7.
-pub(super) fn resolve_blobs<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ResolveBlobs) -> Result<(), Halt> {
+pub(super) fn resolve_blobs(draft: &mut Draft<'_>, command: &ResolveBlobs) -> Result<(), Halt> {
     if command.exceptions.len() > FLOOR_EXCEPTIONS_MAX {
         return refuse(Refusal::OutOfBounds);
     }

@@ -21,11 +21,11 @@ use crate::format::format_of;
 use crate::keys::{Table, format_key, node_key, prefix_range, root_prefix};
 use crate::reply::Refusal;
 use crate::rows::{FormatRow, LeaseRow, NodeRow, ReleaseInfo};
-use crate::state::{CatalogRead, ReadError, decode_row};
+use crate::state::{ReadError, decode_row};
 
 /// Raises the format number. The number never falls. If this member's release does not know the new format, returns an
 /// error that stops the process.
-pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, &to: &FormatNumber) -> Result<(), Halt> {
+pub(super) fn raise(draft: &mut Draft<'_>, &to: &FormatNumber) -> Result<(), Halt> {
     draft.shard.release.check_knows(to)?;
     let row = format_of(draft.state, draft.shard.shard)?;
     if to > row.format {
@@ -35,7 +35,7 @@ pub(super) fn raise<S: CatalogRead>(draft: &mut Draft<'_, S>, &to: &FormatNumber
 }
 
 /// Records that every process must know the format of `release` from now on.
-pub(super) fn require<S: CatalogRead>(draft: &mut Draft<'_, S>, release: &ReleaseInfo) -> Result<(), Halt> {
+pub(super) fn require(draft: &mut Draft<'_>, release: &ReleaseInfo) -> Result<(), Halt> {
     let row = format_of(draft.state, draft.shard.shard)?;
     if row.required.as_ref().is_some_and(|required| required.format >= release.format) {
         return Ok(());
@@ -48,11 +48,7 @@ pub(super) fn require<S: CatalogRead>(draft: &mut Draft<'_, S>, release: &Releas
 }
 
 /// Refuses a process whose release is older than the required one.
-pub(super) fn check_release<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    node: NodeId,
-    release: &ReleaseInfo,
-) -> Result<(), Halt> {
+pub(super) fn check_release(draft: &Draft<'_>, node: NodeId, release: &ReleaseInfo) -> Result<(), Halt> {
     let Some(required) = format_of(draft.state, draft.shard.shard)?.required else { return Ok(()) };
     if release.format < required.format {
         return Err(Refusal::ReleaseTooOld(node).into());
@@ -62,7 +58,7 @@ pub(super) fn check_release<S: CatalogRead>(
 
 /// Returns a storage node or a running gateway whose release is too old for `format`. A gateway without a session is
 /// ignored: it keeps no data, and may never come back.
-fn find_older_node<S: CatalogRead>(draft: &Draft<'_, S>, format: FormatNumber) -> Result<Option<NodeId>, ReadError> {
+fn find_older_node(draft: &Draft<'_>, format: FormatNumber) -> Result<Option<NodeId>, ReadError> {
     let is_present_as = |row: &NodeRow, role: &str| row.state != NodeState::Removed && row.profile.has_role(role);
     let is_older_storage = |row: &NodeRow| is_present_as(row, "storage") && row.profile.release.format < format;
     if let Some((node, _)) = find(draft, Table::Node, is_older_storage)? {

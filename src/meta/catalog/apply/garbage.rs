@@ -9,11 +9,11 @@ use crate::keys::{garbage_key, run_key, run_page_key};
 use crate::limits::GARBAGE_DONE_MAX;
 use crate::reply::Refusal;
 use crate::rows::{GarbageId, GarbageRow, Holder, RunRow};
-use crate::state::{CatalogRead, contradiction};
+use crate::state::contradiction;
 
 /// Removes runs whose fragments have been deleted. Refuses a garbage row that stands for a whole upload or bucket. The
 /// command `UnrollGarbage` must first split such a row into one garbage row for each run.
-pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDone) -> Result<(), Halt> {
+pub(super) fn done(draft: &mut Draft<'_>, command: &GarbageDone) -> Result<(), Halt> {
     if command.rows.len() > GARBAGE_DONE_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -30,7 +30,7 @@ pub(super) fn done<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GarbageDo
     Ok(())
 }
 
-fn remove_run<S: CatalogRead>(draft: &mut Draft<'_, S>, id: GarbageId, label: &Label) -> Result<(), Halt> {
+fn remove_run(draft: &mut Draft<'_>, id: GarbageId, label: &Label) -> Result<(), Halt> {
     let key = run_key(label.bucket, &label.key, label.run);
     let row: RunRow = draft.required(&key)?;
     if row.holder != Holder::Garbage(id) {

@@ -15,7 +15,7 @@ use crate::reply::ImportOutcome;
 use crate::rows::{HeadRow, HeadSummary, VersionRow, VersioningMode};
 use crate::state::{CatalogRead, ReadError};
 
-pub(super) fn hide<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &HideImport) -> Result<ImportOutcome, Halt> {
+pub(super) fn hide(draft: &mut Draft<'_>, command: &HideImport) -> Result<ImportOutcome, Halt> {
     let scope = &command.scope;
     let share = Share::enter(draft, scope)?;
     let row_key = version_key(scope.bucket, &scope.key, command.order);
@@ -38,12 +38,7 @@ pub(super) fn hide<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &HideImpor
     Ok(ImportOutcome::Changed)
 }
 
-fn store_head<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    mut share: Share,
-    scope: &KeyScope,
-    version: &VersionRow,
-) -> Result<(), Halt> {
+fn store_head(draft: &mut Draft<'_>, mut share: Share, scope: &KeyScope, version: &VersionRow) -> Result<(), Halt> {
     let mut edit = KeyEdit::read_head(draft, scope, VersioningMode::Enabled)?;
     if let Some(head) = edit.head.as_mut().filter(|head| head.latest == version.order) {
         head.summary = HeadSummary::of(version);
@@ -60,7 +55,7 @@ pub(super) fn skips_latest(scope: &KeyScope, head: &HeadRow) -> bool {
 
 /// Returns the newest version that a command does not pass over.
 pub(super) fn latest_shown(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     scope: &KeyScope,
     latest: VersionRow,
 ) -> Result<Option<VersionRow>, ReadError> {

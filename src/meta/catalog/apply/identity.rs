@@ -11,10 +11,9 @@ use crate::keys::{account_key, identity_document_key, user_key};
 use crate::limits::DOCUMENT_BYTES_MAX;
 use crate::reply::Refusal;
 use crate::rows::{AccountRow, HolderRow, IdentityDocumentRow, KMS_KEY_KIND};
-use crate::state::CatalogRead;
 
 /// Creates or replaces a user. Its account must exist.
-pub(super) fn put_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutUser) -> Result<u64, Halt> {
+pub(super) fn put_user(draft: &mut Draft<'_>, command: &PutUser) -> Result<u64, Halt> {
     check_name(&[&command.account.digits, &command.name])?;
     check_account(draft, &command.account)?;
     let key = user_key(&command.account, &command.name);
@@ -25,7 +24,7 @@ pub(super) fn put_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutUs
 }
 
 /// Removes a user that has no access keys.
-pub(super) fn delete_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteUser) -> Result<(), Halt> {
+pub(super) fn delete_user(draft: &mut Draft<'_>, command: &DeleteUser) -> Result<(), Halt> {
     let key = user_key(&command.account, &command.name);
     if draft.get::<HolderRow>(&key)?.is_none() {
         return refuse(Refusal::NoSuchEntity);
@@ -39,10 +38,7 @@ pub(super) fn delete_user<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &De
 }
 
 /// Creates, replaces or removes an identity document. Returns its new version number; `None` if it was removed.
-pub(super) fn put_document<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &PutIdentityDocument,
-) -> Result<Option<u64>, Halt> {
+pub(super) fn put_document(draft: &mut Draft<'_>, command: &PutIdentityDocument) -> Result<Option<u64>, Halt> {
     check_name(&[&command.account.digits, &command.kind, &command.name])?;
     if command.document.as_ref().is_some_and(|document| document.len() > DOCUMENT_BYTES_MAX) {
         return refuse(Refusal::OutOfBounds);
@@ -74,7 +70,7 @@ pub(super) fn check_name(names: &[&str]) -> Result<(), Halt> {
 }
 
 /// Refuses if the account does not exist.
-pub(super) fn check_account<S: CatalogRead>(draft: &Draft<'_, S>, account: &CanonicalId) -> Result<(), Halt> {
+pub(super) fn check_account(draft: &Draft<'_>, account: &CanonicalId) -> Result<(), Halt> {
     match draft.get::<AccountRow>(&account_key(account))? {
         Some(_) => Ok(()),
         None => refuse(Refusal::NoSuchEntity),

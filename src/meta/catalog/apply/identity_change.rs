@@ -17,9 +17,9 @@ use crate::keys::{access_key_key, identity_document_key, user_key, user_key_key}
 use crate::limits::{DOCUMENT_BYTES_MAX, IDENTITY_CHANGES_MAX};
 use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, HolderRow, IdentityDocumentRow, REVISION_KIND};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
-pub(super) fn change<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ChangeIdentities) -> Result<(), Halt> {
+pub(super) fn change(draft: &mut Draft<'_>, command: &ChangeIdentities) -> Result<(), Halt> {
     let account = &command.account;
     if command.users.len() + command.keys.len() + command.documents.len() > IDENTITY_CHANGES_MAX {
         return refuse(Refusal::OutOfBounds);
@@ -58,12 +58,7 @@ pub(super) fn change<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ChangeI
 }
 
 /// Writes or removes an access key. Ids are unique in the cluster, so the revision does not cover a new id.
-fn change_key<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    account: &CanonicalId,
-    id: &str,
-    row: Option<&AccessKeyRow>,
-) -> Result<(), Halt> {
+fn change_key(draft: &mut Draft<'_>, account: &CanonicalId, id: &str, row: Option<&AccessKeyRow>) -> Result<(), Halt> {
     check_name(&[id])?;
     let before = draft.get::<AccessKeyRow>(&access_key_key(id))?;
     if before.iter().chain(row).any(|row| row.account != *account) {
@@ -81,10 +76,7 @@ fn change_key<S: CatalogRead>(
 }
 
 /// Raises the revision of an account, and returns the one before. Does nothing before [`IAM_FORMAT`].
-pub(super) fn raise_revision<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    account: &CanonicalId,
-) -> Result<u64, ReadError> {
+pub(super) fn raise_revision(draft: &mut Draft<'_>, account: &CanonicalId) -> Result<u64, ReadError> {
     if !draft.has_reached(IAM_FORMAT)? {
         return Ok(0);
     }
@@ -95,7 +87,7 @@ pub(super) fn raise_revision<S: CatalogRead>(
 }
 
 /// Leaves the row's version and the revision alone, so that the use of a key never makes a change fail.
-pub(super) fn note_key_use<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteKeyUse) -> Result<(), Halt> {
+pub(super) fn note_key_use(draft: &mut Draft<'_>, command: &NoteKeyUse) -> Result<(), Halt> {
     let key = access_key_key(&command.id);
     if let Some(row) = draft.get::<AccessKeyRow>(&key)? {
         draft.put(key, &AccessKeyRow { last_used: Some(draft.now), ..row });

@@ -24,9 +24,9 @@ use crate::keys::{removal_key, tombstone_key, version_key};
 use crate::limits::ARRIVING_METADATA_BYTES_MAX;
 use crate::reply::{ImportOutcome, Refusal};
 use crate::rows::{FeedEvent, Stamps, TombstoneRow, VersionRow, VersionState, VersioningMode};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
-pub(super) fn import<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ImportVersion) -> Result<ImportOutcome, Halt> {
+pub(super) fn import(draft: &mut Draft<'_>, command: &ImportVersion) -> Result<ImportOutcome, Halt> {
     let (terms, scope, state) = (&command.arrive.terms, &command.arrive.terms.scope, &command.arrive.state);
     let mut share = sender::enter(draft, terms)?;
     share.migration = Some(command.imported.migration);
@@ -46,7 +46,7 @@ pub(super) fn import<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ImportV
     Ok(outcome)
 }
 
-pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveImport) -> Result<ImportOutcome, Halt> {
+pub(super) fn remove(draft: &mut Draft<'_>, command: &RemoveImport) -> Result<ImportOutcome, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     share.migration = Some(command.migration);
@@ -64,7 +64,7 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveI
     Ok(ImportOutcome::Removed)
 }
 
-fn check_command<S: CatalogRead>(draft: &Draft<'_, S>, command: &ImportVersion) -> Result<(), Halt> {
+fn check_command(draft: &Draft<'_>, command: &ImportVersion) -> Result<(), Halt> {
     let (arrive, state) = (&command.arrive, &command.arrive.state);
     if arrive.terms.access != SenderAccess::Import
         || arrive.replacements != Replacements::default()
@@ -80,14 +80,14 @@ fn check_command<S: CatalogRead>(draft: &Draft<'_, S>, command: &ImportVersion) 
 }
 
 /// Refuses if the version has a lock that the source cannot have bypassed.
-pub(super) fn check_unlocked<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> Result<(), Halt> {
+pub(super) fn check_unlocked(draft: &Draft<'_>, version: &VersionRow) -> Result<(), Halt> {
     let was_set_here = version.stamps.as_ref().is_some_and(|stamps| Stamps::is_by_client(stamps.retention));
     check_removable(version, draft.trusted_now, if was_set_here { Bypass::No } else { Bypass::Governance })
 }
 
 /// Merges the attributes that have changed at the source, and that no client has changed here.
-fn change<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn change(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     command: &ImportVersion,
     mut version: VersionRow,
@@ -126,11 +126,7 @@ fn change<S: CatalogRead>(
     Ok(ImportOutcome::Changed)
 }
 
-fn create<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    command: &ImportVersion,
-) -> Result<ImportOutcome, Halt> {
+fn create(draft: &mut Draft<'_>, share: &mut Share, command: &ImportVersion) -> Result<ImportOutcome, Halt> {
     let (terms, scope, state) = (&command.arrive.terms, &command.arrive.terms.scope, &command.arrive.state);
     let mut edit = KeyEdit::read_head(draft, scope, terms.versioning)?;
     let null = edit.head.as_ref().and_then(|head| head.null).filter(|_| state.null);
@@ -174,12 +170,7 @@ fn create<S: CatalogRead>(
 }
 
 /// Returns whether the new version would bring back a deleted version or a deleted key.
-fn undoes_delete<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    share: &Share,
-    edit: &KeyEdit,
-    command: &ImportVersion,
-) -> Result<bool, ReadError> {
+fn undoes_delete(draft: &Draft<'_>, share: &Share, edit: &KeyEdit, command: &ImportVersion) -> Result<bool, ReadError> {
     let (scope, state) = (&command.arrive.terms.scope, &command.arrive.state);
     if !share.row.keeps_tombstones {
         return Ok(false);
@@ -194,8 +185,8 @@ fn undoes_delete<S: CatalogRead>(
 }
 
 /// Returns whether the new version would replace or cover a version that is not from this migration.
-fn undoes_write<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+fn undoes_write(
+    draft: &Draft<'_>,
     edit: &KeyEdit,
     command: &ImportVersion,
     replaced: Option<&VersionRow>,

@@ -22,9 +22,8 @@ use crate::rows::{
     BucketRow, ENDED_MIGRATION_DOCUMENT, JobPlaceRow, JobReportRow, JobRow, NodeRow, ReplicatorRoster, RuledBucketRow,
     SOURCE_DOCUMENT,
 };
-use crate::state::CatalogRead;
 
-pub(super) fn order<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OrderJob) -> Result<u64, Halt> {
+pub(super) fn order(draft: &mut Draft<'_>, command: &OrderJob) -> Result<u64, Halt> {
     let mut row = register(draft, &command.job)?;
     match command.order {
         JobOrder::Run => row.requested = (row.requested + 1).max(draft.now.0),
@@ -35,7 +34,7 @@ pub(super) fn order<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OrderJob
     Ok(row.requested)
 }
 
-pub(super) fn report<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ReportJob) -> Result<(), Halt> {
+pub(super) fn report(draft: &mut Draft<'_>, command: &ReportJob) -> Result<(), Halt> {
     check_epoch(draft, command.epoch)?;
     let is_worker = match command.report.workers {
         0 => draft.get::<NodeRow>(&node_key(NodeId(command.worker)))?.is_some(),
@@ -81,7 +80,7 @@ pub(super) fn report<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ReportJ
 
 /// Returns the latest request that all workers have served. Reports from a roster of another size do not count, because
 /// the buckets were divided differently then.
-fn served_by_all<S: CatalogRead>(draft: &Draft<'_, S>, command: &ReportJob) -> Result<u64, Halt> {
+fn served_by_all(draft: &Draft<'_>, command: &ReportJob) -> Result<u64, Halt> {
     let (mut served, workers) = (command.report.served, command.report.workers);
     for other in (0..u64::from(workers)).filter(|other| *other != command.worker) {
         let row = draft.get::<JobReportRow>(&job_report_key(&command.job, other))?;
@@ -90,7 +89,7 @@ fn served_by_all<S: CatalogRead>(draft: &Draft<'_, S>, command: &ReportJob) -> R
     Ok(served)
 }
 
-pub(super) fn put_place<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutJobPlace) -> Result<u64, Halt> {
+pub(super) fn put_place(draft: &mut Draft<'_>, command: &PutJobPlace) -> Result<u64, Halt> {
     check_epoch(draft, command.epoch)?;
     let bytes_max = if command.part == 0 { JOB_PLACE_BYTES_MAX } else { JOB_PART_BYTES_MAX };
     if command.place.len() > bytes_max || command.part > JOB_PARTS_MAX {
@@ -115,7 +114,7 @@ pub(super) fn put_place<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutJ
 }
 
 /// Returns the row of a job, and creates the row at the job's first command. So `JOBS_MAX` bounds all tables of jobs.
-fn register<S: CatalogRead>(draft: &mut Draft<'_, S>, job: &str) -> Result<JobRow, Halt> {
+fn register(draft: &mut Draft<'_>, job: &str) -> Result<JobRow, Halt> {
     check_name(&[job])?;
     if let Some(row) = draft.get(&job_key(job))? {
         return Ok(row);
@@ -127,20 +126,20 @@ fn register<S: CatalogRead>(draft: &mut Draft<'_, S>, job: &str) -> Result<JobRo
     Ok(JobRow::default())
 }
 
-fn keys_under<S: CatalogRead>(draft: &Draft<'_, S>, prefix: &[u8]) -> Result<Vec<Bytes>, Halt> {
+fn keys_under(draft: &Draft<'_>, prefix: &[u8]) -> Result<Vec<Bytes>, Halt> {
     let range = prefix_range(prefix.to_vec());
     draft.state.scan(&range.start[..]..&range.end[..]).map(|row| Ok(row?.0)).collect()
 }
 
 /// Refuses a replicator whose work may have gone to another one.
-fn check_epoch<S: CatalogRead>(draft: &Draft<'_, S>, epoch: u64) -> Result<(), Halt> {
+fn check_epoch(draft: &Draft<'_>, epoch: u64) -> Result<(), Halt> {
     let present = draft.get::<ReplicatorRoster>(&replicators_key())?.map_or(0, |roster| roster.epoch);
     if epoch == 0 || epoch == present { Ok(()) } else { refuse(Refusal::VersionDiffers(present)) }
 }
 
 /// Updates the index of buckets with rules. `changes` has the name of each changed document, and whether it exists now.
-pub(super) fn index_rules<'a, S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn index_rules<'a>(
+    draft: &mut Draft<'_>,
     bucket: BucketId,
     changes: impl IntoIterator<Item = (&'a str, bool)>,
 ) -> Result<(), Halt> {
@@ -170,7 +169,7 @@ pub(super) fn index_rules<'a, S: CatalogRead>(
 }
 
 /// Removes the places and the index entry of a bucket. Format 1 has no such rows, so its writes stay the same.
-pub(super) fn forget_bucket<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId) -> Result<(), Halt> {
+pub(super) fn forget_bucket(draft: &mut Draft<'_>, bucket: BucketId) -> Result<(), Halt> {
     for prefix in [job_place_key(bucket, ""), ruled_bucket_key(bucket)] {
         for key in keys_under(draft, &prefix)? {
             draft.delete(key);

@@ -65,11 +65,7 @@ enum Shown {
 
 impl KeyEdit {
     /// Reads the head row, and passes over the hidden copies of a migration.
-    pub(super) fn read<S: CatalogRead>(
-        draft: &Draft<'_, S>,
-        scope: &KeyScope,
-        versioning: VersioningMode,
-    ) -> Result<Self, ReadError> {
+    pub(super) fn read(draft: &Draft<'_>, scope: &KeyScope, versioning: VersioningMode) -> Result<Self, ReadError> {
         let mut edit = Self::read_head(draft, scope, versioning)?;
         if let Some(head) = edit.before.as_ref().filter(|head| hidden_import::skips_latest(scope, head)) {
             let latest = draft.required(&version_key(scope.bucket, &scope.key, head.latest))?;
@@ -81,8 +77,8 @@ impl KeyEdit {
 
     /// Reads the head row. Skips the table `MarkedHead` if versioning was never on, because the key then has no delete
     /// markers.
-    pub(super) fn read_head<S: CatalogRead>(
-        draft: &Draft<'_, S>,
+    pub(super) fn read_head(
+        draft: &Draft<'_>,
         scope: &KeyScope,
         versioning: VersioningMode,
     ) -> Result<Self, ReadError> {
@@ -125,7 +121,7 @@ impl KeyEdit {
 
     /// Returns the order for a new version. Its timestamp is normally the current time. But the clock might have gone
     /// back, so the timestamp is always at least 1 ms after that of the latest version.
-    pub(super) fn next_order<S: CatalogRead>(&self, draft: &Draft<'_, S>) -> VersionOrder {
+    pub(super) fn next_order(&self, draft: &Draft<'_>) -> VersionOrder {
         let before = self.before.as_ref().filter(|_| !Bug::OrderByClock.is_planted());
         let after = before.map_or(0, |head| head.latest.time.saturating_add(1));
         VersionOrder { time: draft.now.0.max(after), region: draft.shard.region, index: draft.index.0 }
@@ -136,9 +132,9 @@ impl KeyEdit {
     ///
     /// Clears the fields of `version` that mark it as a replica or an import. This matters for a rename, which copies
     /// the row of the old version: the renamed version is the client's own.
-    pub(super) fn publish<S: CatalogRead>(
+    pub(super) fn publish(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         version: &mut VersionRow,
         event: FeedEvent,
@@ -167,9 +163,9 @@ impl KeyEdit {
 
     /// Removes the latest version, whose id and body pass to a version with the order `successor`. The caller publishes
     /// that version next. Refuses if object lock protects the latest version.
-    pub(super) fn hand_over<S: CatalogRead>(
+    pub(super) fn hand_over(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         latest: &VersionRow,
         successor: VersionOrder,
@@ -191,9 +187,9 @@ impl KeyEdit {
     /// Writes a version that comes from another bucket. Its `VersionOrder` decides its position among the key's
     /// versions. If both the arriving version and an existing one are null versions, the newer one keeps the id `null`.
     /// The older one becomes an ordinary version, whose id is its order.
-    pub(super) fn insert_arrived<S: CatalogRead>(
+    pub(super) fn insert_arrived(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         version: &mut VersionRow,
     ) -> Result<(), ReadError> {
@@ -218,9 +214,9 @@ impl KeyEdit {
 
     /// Removes a version for a client or a lifecycle rule of this bucket. For a removal that was replicated from another
     /// bucket, see `remove_arrived`.
-    pub(super) fn remove<S: CatalogRead>(
+    pub(super) fn remove(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         version: &VersionRow,
         old_body: OldBody,
@@ -232,9 +228,9 @@ impl KeyEdit {
     }
 
     /// Removes a version without a feed row or a tombstone, because another version takes its place.
-    pub(super) fn remove_replaced<S: CatalogRead>(
+    pub(super) fn remove_replaced(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         version: &VersionRow,
         old_body: OldBody,
@@ -249,9 +245,9 @@ impl KeyEdit {
     }
 
     /// Removes a version that another bucket has removed. The caller writes the feed row and the removal row.
-    pub(super) fn remove_arrived<S: CatalogRead>(
+    pub(super) fn remove_arrived(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         version: &VersionRow,
     ) -> Result<(), ReadError> {
@@ -260,7 +256,7 @@ impl KeyEdit {
     }
 
     /// Returns the latest version; `None` if it is a delete marker or the key has no version.
-    pub(super) fn latest_object<S: CatalogRead>(&self, draft: &Draft<'_, S>) -> Result<Option<VersionRow>, ReadError> {
+    pub(super) fn latest_object(&self, draft: &Draft<'_>) -> Result<Option<VersionRow>, ReadError> {
         let head = match &self.shown {
             Shown::Latest => self.before.as_ref().filter(|head| !head.is_marked()),
             Shown::Older(version) => return Ok((!version.is_marker()).then(|| VersionRow::clone(version))),
@@ -270,7 +266,7 @@ impl KeyEdit {
     }
 
     /// Writes the changed head, and updates the bucket's object count in `share`.
-    pub(super) fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>, share: &mut Share) -> Result<(), ReadError> {
+    pub(super) fn store(self, draft: &mut Draft<'_>, share: &mut Share) -> Result<(), ReadError> {
         let is_object = |head: &Option<HeadRow>| head.as_ref().is_some_and(|head| !head.is_marked());
         share.count_object(is_object(&self.before), is_object(&self.head))?;
         let place = |head: &HeadRow| match head.is_marked() {
@@ -288,7 +284,7 @@ impl KeyEdit {
         Ok(())
     }
 
-    fn insert<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, share: &mut Share, version: &VersionRow) {
+    fn insert(&mut self, draft: &mut Draft<'_>, share: &mut Share, version: &VersionRow) {
         draft.put(version_key(self.bucket, &self.key, version.order), version);
         if let Some(id) = version.reserved_id {
             let row = ReservedIdRow { order: version.order, ..ReservedIdRow::default() };
@@ -309,9 +305,9 @@ impl KeyEdit {
     }
 
     /// Writes a removal row if another bucket might hold a copy of the version.
-    pub(super) fn remember_removal<S: CatalogRead>(
+    pub(super) fn remember_removal(
         &self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         version: &VersionRow,
     ) -> Result<(), ReadError> {
@@ -328,9 +324,9 @@ impl KeyEdit {
     }
 
     /// Removes a version's row. If the version was the latest, the next older version becomes the latest.
-    fn take_out<S: CatalogRead>(
+    fn take_out(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         share: &mut Share,
         version: &VersionRow,
         old_body: OldBody,
@@ -360,9 +356,9 @@ impl KeyEdit {
     }
 
     /// Frees the body of a version. The caller removes the version's row, or gives the row another body.
-    pub(super) fn release_body<S: CatalogRead>(
+    pub(super) fn release_body(
         &self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         version: &VersionRow,
         old_body: OldBody,
     ) -> Result<(), ReadError> {
@@ -400,7 +396,7 @@ impl KeyEdit {
 
 /// Returns the head of a key, from the table `Head` or the table `MarkedHead`.
 pub(crate) fn find_head(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     bucket: BucketId,
     key: &ObjectKey,
 ) -> Result<Option<HeadRow>, ReadError> {
@@ -412,7 +408,7 @@ pub(crate) fn find_head(
 
 /// Looks up a version by its id. The null version cannot be found this way.
 pub(crate) fn find_by_id(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     scope: &KeyScope,
     id: VersionOrder,
 ) -> Result<Option<VersionRow>, ReadError> {
@@ -425,7 +421,7 @@ pub(crate) fn find_by_id(
 /// that a multipart upload got when it began. Such an id must be looked up, and the result is `None` if no version has
 /// it. The same goes for the handle of an id from another store.
 pub(crate) fn order_of_id(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     bucket: BucketId,
     key: &ObjectKey,
     id: VersionOrder,
@@ -438,7 +434,7 @@ pub(crate) fn order_of_id(
 
 /// Returns the newest version that is older than the version at `row_key`.
 pub(super) fn find_older(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     row_key: &Bytes,
     bucket: BucketId,
     key: &ObjectKey,

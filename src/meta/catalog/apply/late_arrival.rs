@@ -17,11 +17,11 @@ use crate::command::{ArrivalTerms, KeyScope, SenderAccess};
 use crate::keys::{Table, object_prefix, removal_key, version_key};
 use crate::limits::EXPIRED_MARKER_SEARCH_MAX;
 use crate::rows::{FeedEvent, LifecycleCause, RemovalRow, VersionRow, VersioningMode};
-use crate::state::{CatalogRead, ReadError, decode_row};
+use crate::state::{ReadError, decode_row};
 
 /// Removes lifecycle's marker if it would wrongly hide the version `arriving`. Call this before the version is added.
-pub(super) fn uncover<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn uncover(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     edit: &mut KeyEdit,
     scope: &KeyScope,
@@ -36,8 +36,8 @@ pub(super) fn uncover<S: CatalogRead>(
 }
 
 /// Hides a version that has just arrived as the latest, if a newer delete marker of its key has expired.
-pub(super) fn cover<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn cover(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     edit: &mut KeyEdit,
     scope: &KeyScope,
@@ -61,8 +61,8 @@ pub(super) fn cover<S: CatalogRead>(
 
 /// Hides the version that the arriving removal of `removed` has made current, if that version has expired at its
 /// source. The client there could not see the version, so it did not mean to bring the version back.
-pub(super) fn keep_expired_hidden<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn keep_expired_hidden(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     edit: &mut KeyEdit,
     scope: &KeyScope,
@@ -81,8 +81,8 @@ pub(super) fn keep_expired_hidden<S: CatalogRead>(
 
 /// Applies the removal of the delete marker `order`, if that marker has expired here. A client has brought the key
 /// back, so [`cover`] must hide nothing in the marker's name.
-pub(super) fn remove_expired_marker<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn remove_expired_marker(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     terms: &ArrivalTerms,
     order: VersionOrder,
@@ -106,18 +106,14 @@ pub(super) fn remove_expired_marker<S: CatalogRead>(
 }
 
 /// Returns the key's latest version, if it is a delete marker that lifecycle has written.
-fn lifecycle_marker<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    edit: &KeyEdit,
-    scope: &KeyScope,
-) -> Result<Option<VersionRow>, ReadError> {
+fn lifecycle_marker(draft: &Draft<'_>, edit: &KeyEdit, scope: &KeyScope) -> Result<Option<VersionRow>, ReadError> {
     let Some(head) = edit.head.as_ref().filter(|head| head.is_marked()) else { return Ok(None) };
     let marker: VersionRow = draft.required(&version_key(scope.bucket, &scope.key, head.latest))?;
     Ok(marker.expired_up_to.is_some().then_some(marker))
 }
 
-fn add_marker<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn add_marker(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     edit: &mut KeyEdit,
     scope: &KeyScope,
@@ -133,8 +129,8 @@ fn add_marker<S: CatalogRead>(
     Ok(())
 }
 
-fn remove_marker<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn remove_marker(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     edit: &mut KeyEdit,
     marker: &VersionRow,

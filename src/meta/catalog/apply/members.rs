@@ -16,9 +16,9 @@ use crate::keys::{Table, cluster_key, disk_key, generation_key, node_key, prefix
 use crate::limits::DISKS_NOTED_MAX;
 use crate::reply::Refusal;
 use crate::rows::{ClusterRow, DiskRow, DiskState, GenerationRow, NodeProfile, NodeRow, Row};
-use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
+use crate::state::{ReadError, contradiction, decode_row};
 
-pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterNode) -> Result<NodeId, Halt> {
+pub(super) fn register_node(draft: &mut Draft<'_>, command: &RegisterNode) -> Result<NodeId, Halt> {
     let mut cluster = cluster_of(draft, command.cluster, &command.claim)?;
     let known = find(draft, Table::Node, |row: &NodeRow| row.claim == command.claim)?;
     let known = known.map(|(id, row)| (NodeId(id), row));
@@ -59,7 +59,7 @@ pub(super) fn register_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
 ///
 /// Metadata nodes are exempt. A new one may have the name of the node that it replaces, because only an administrator
 /// can add a metadata node.
-fn is_name_taken<S: CatalogRead>(draft: &Draft<'_, S>, new: &NodeProfile) -> Result<bool, ReadError> {
+fn is_name_taken(draft: &Draft<'_>, new: &NodeProfile) -> Result<bool, ReadError> {
     if new.name.is_empty() || (new.roles != ["storage"] && new.roles != ["gateway"]) {
         return Ok(false);
     }
@@ -71,7 +71,7 @@ fn is_name_taken<S: CatalogRead>(draft: &Draft<'_, S>, new: &NodeProfile) -> Res
 
 /// Registers a disk. A known disk keeps its state: a disk that was fenced (closed to writes after a failed sync) stays
 /// fenced, even if it is moved to another node.
-pub(super) fn register_disk<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RegisterDisk) -> Result<DiskId, Halt> {
+pub(super) fn register_disk(draft: &mut Draft<'_>, command: &RegisterDisk) -> Result<DiskId, Halt> {
     let mut cluster = cluster_of(draft, command.cluster, &command.claim)?;
     if draft.get::<NodeRow>(&node_key(command.node))?.is_none() {
         return refuse(Refusal::NoSuchMember);
@@ -102,7 +102,7 @@ pub(super) fn register_disk<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
     Ok(disk)
 }
 
-pub(super) fn set_node_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetNodeState) -> Result<(), Halt> {
+pub(super) fn set_node_state(draft: &mut Draft<'_>, command: &SetNodeState) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<NodeRow>(&node_key(command.node))? else {
         return refuse(Refusal::NoSuchMember);
     };
@@ -114,7 +114,7 @@ pub(super) fn set_node_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     Ok(())
 }
 
-pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetDiskState) -> Result<(), Halt> {
+pub(super) fn set_disk_state(draft: &mut Draft<'_>, command: &SetDiskState) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<DiskRow>(&disk_key(command.disk))? else {
         return refuse(Refusal::NoSuchMember);
     };
@@ -130,7 +130,7 @@ pub(super) fn set_disk_state<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
 
 /// Records the time at which each disk went missing. The disk's state is unchanged: a missing disk is never removed
 /// automatically.
-pub(super) fn note_disks<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteDisks) -> Result<(), Halt> {
+pub(super) fn note_disks(draft: &mut Draft<'_>, command: &NoteDisks) -> Result<(), Halt> {
     if command.disks.len() > DISKS_NOTED_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -148,7 +148,7 @@ pub(super) fn note_disks<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Not
 }
 
 /// Records when the planned maintenance of a node will end.
-pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &HoldNode) -> Result<(), Halt> {
+pub(super) fn hold_node(draft: &mut Draft<'_>, command: &HoldNode) -> Result<(), Halt> {
     let Some(mut row) = draft.get::<NodeRow>(&node_key(command.node))? else {
         return refuse(Refusal::NoSuchMember);
     };
@@ -160,10 +160,7 @@ pub(super) fn hold_node<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Hold
 /// Records that a member started. Repeating the command for the same start changes nothing. A new start must have a
 /// higher generation (start counter) than the recorded one. Otherwise the member is running on an old copy of its
 /// directory, and is refused.
-pub(super) fn record_generation<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &RecordGeneration,
-) -> Result<(), Halt> {
+pub(super) fn record_generation(draft: &mut Draft<'_>, command: &RecordGeneration) -> Result<(), Halt> {
     let key = generation_key(draft.shard.shard, command.node);
     if let Some(row) = draft.get::<GenerationRow>(&key)? {
         if row.generation == command.generation && row.start == command.start {
@@ -186,7 +183,7 @@ fn id_matches(reported: u64, known: u64) -> bool {
 }
 
 /// Returns the cluster's row. Refuses if the node or disk belongs to another cluster or has no claim.
-fn cluster_of<S: CatalogRead>(draft: &Draft<'_, S>, cluster: ClusterId, claim: &Bytes) -> Result<ClusterRow, Halt> {
+fn cluster_of(draft: &Draft<'_>, cluster: ClusterId, claim: &Bytes) -> Result<ClusterRow, Halt> {
     let row = draft.get::<ClusterRow>(&cluster_key())?.filter(|row| row.cluster == cluster);
     match row {
         None => refuse(Refusal::ForeignCluster),
@@ -197,8 +194,8 @@ fn cluster_of<S: CatalogRead>(draft: &Draft<'_, S>, cluster: ClusterId, claim: &
 
 /// Returns the id and the row of the first node or disk in `table` that `wanted` accepts. There are few nodes and disks
 /// and they rarely register, so a scan is good enough.
-pub(super) fn find<S: CatalogRead, R: Row>(
-    draft: &Draft<'_, S>,
+pub(super) fn find<R: Row>(
+    draft: &Draft<'_>,
     table: Table,
     wanted: impl Fn(&R) -> bool,
 ) -> Result<Option<(u64, R)>, ReadError> {

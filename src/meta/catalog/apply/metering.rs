@@ -23,9 +23,9 @@ use crate::rows::{
     AccountRow, Hour, PendingPeriod, RateLimit, RateLimits, UsageLine, UsagePeriod, UsagePeriods, UsageSenderRow,
     UsageSubject,
 };
-use crate::state::{CatalogRead, decode_row};
+use crate::state::decode_row;
 
-pub(super) fn set_limit<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetRateLimit) -> Result<(), Halt> {
+pub(super) fn set_limit(draft: &mut Draft<'_>, command: &SetRateLimit) -> Result<(), Halt> {
     let Some(AccountRow { account, .. }) = draft.get(&account_key(&command.account))? else {
         return refuse(Refusal::NoSuchEntity);
     };
@@ -44,7 +44,7 @@ pub(super) fn set_limit<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SetR
 }
 
 /// Removes the limit of a deleted account. Format 1 has no limits, so its writes stay the same.
-pub(super) fn forget_limit<S: CatalogRead>(draft: &mut Draft<'_, S>, account: AccountId) -> Result<(), Halt> {
+pub(super) fn forget_limit(draft: &mut Draft<'_>, account: AccountId) -> Result<(), Halt> {
     let mut limits: RateLimits = draft.get(&rate_limits_key())?.unwrap_or_default();
     if limits.accounts.remove(&account).is_some() {
         draft.put(rate_limits_key(), &RateLimits { version: draft.index, ..limits });
@@ -52,7 +52,7 @@ pub(super) fn forget_limit<S: CatalogRead>(draft: &mut Draft<'_, S>, account: Ac
     Ok(())
 }
 
-pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddUsage) -> Result<(), Halt> {
+pub(super) fn add(draft: &mut Draft<'_>, command: &AddUsage) -> Result<(), Halt> {
     check_bounds(&command.lines)?;
     if command.lines.iter().any(|(_, added)| added.account_name.len() > USAGE_NAME_BYTES_MAX) {
         return refuse(Refusal::OutOfBounds);
@@ -89,7 +89,7 @@ pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddUsage) 
     Ok(())
 }
 
-pub(super) fn record_storage<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecordStorage) -> Result<(), Halt> {
+pub(super) fn record_storage(draft: &mut Draft<'_>, command: &RecordStorage) -> Result<(), Halt> {
     check_bounds(&command.buckets)?;
     let periods = periods(draft)?;
     let found = periods.pending.iter().position(|pending| pending.period == command.period && !pending.sealed);
@@ -102,7 +102,7 @@ pub(super) fn record_storage<S: CatalogRead>(draft: &mut Draft<'_, S>, command: 
     Ok(())
 }
 
-pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealUsage) -> Result<(), Halt> {
+pub(super) fn seal(draft: &mut Draft<'_>, command: &SealUsage) -> Result<(), Halt> {
     if command.period.hour >= Hour::of(draft.now) {
         return refuse(Refusal::EntityInUse);
     }
@@ -114,7 +114,7 @@ pub(super) fn seal<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SealUsage
     Ok(())
 }
 
-pub(super) fn drop_period<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DropUsage) -> Result<(), Halt> {
+pub(super) fn drop_period(draft: &mut Draft<'_>, command: &DropUsage) -> Result<(), Halt> {
     let mut periods = periods(draft)?;
     let Some(index) = periods.pending.iter().position(|pending| pending.period == command.period) else {
         return Ok(());
@@ -128,7 +128,7 @@ pub(super) fn drop_period<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Dr
 }
 
 /// Looks only at the oldest senders. At most `SESSIONS_MAX` of them still run, so the others are reached.
-fn forget_senders<S: CatalogRead>(draft: &mut Draft<'_, S>, before: Hour) -> Result<(), Halt> {
+fn forget_senders(draft: &mut Draft<'_>, before: Hour) -> Result<(), Halt> {
     let range = prefix_range(root_prefix(Table::UsageSender));
     let oldest: Vec<_> = draft.state.scan(&range.start[..]..&range.end[..]).take(SESSIONS_MAX + 1).collect();
     for row in oldest {
@@ -140,7 +140,7 @@ fn forget_senders<S: CatalogRead>(draft: &mut Draft<'_, S>, before: Hour) -> Res
     Ok(())
 }
 
-fn periods<S: CatalogRead>(draft: &Draft<'_, S>) -> Result<UsagePeriods, Halt> {
+fn periods(draft: &Draft<'_>) -> Result<UsagePeriods, Halt> {
     Ok(draft.get(&usage_periods_key())?.unwrap_or_default())
 }
 
@@ -162,7 +162,7 @@ struct PeriodEdit {
 
 impl PeriodEdit {
     /// Finds the open period of an hour, or begins one.
-    fn of_hour<S: CatalogRead>(draft: &Draft<'_, S>, hour: Hour) -> Result<Self, Halt> {
+    fn of_hour(draft: &Draft<'_>, hour: Hour) -> Result<Self, Halt> {
         let mut periods = periods(draft)?;
         let index = match periods.pending.iter().position(|pending| pending.period.hour == hour && !pending.sealed) {
             Some(index) => index,
@@ -184,7 +184,7 @@ impl PeriodEdit {
         UsageLine { period: self.periods.pending[self.index].period, subject: subject.clone(), ..UsageLine::default() }
     }
 
-    fn line<S: CatalogRead>(&mut self, draft: &Draft<'_, S>, subject: &UsageSubject) -> Result<&mut UsageLine, Halt> {
+    fn line(&mut self, draft: &Draft<'_>, subject: &UsageSubject) -> Result<&mut UsageLine, Halt> {
         let mut line = self.empty_line(subject);
         if !self.lines.contains_key(subject) {
             if let Some(stored) = draft.get(&usage_line_key(&line.position()))? {
@@ -198,7 +198,7 @@ impl PeriodEdit {
         Ok(self.lines.entry(subject.clone()).or_insert(line))
     }
 
-    fn write<S: CatalogRead>(self, draft: &mut Draft<'_, S>) {
+    fn write(self, draft: &mut Draft<'_>) {
         draft.put(usage_periods_key(), &self.periods);
         for line in self.lines.values() {
             draft.put(usage_line_key(&line.position()), line);

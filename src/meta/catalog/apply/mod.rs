@@ -95,7 +95,7 @@ use crate::state::{Applied, CatalogRead, ReadError};
 /// caller then repeats the call on a thread that may block on disk reads. Any other error must stop the process:
 /// skipping the command would make this member's state differ from the other members' state.
 pub fn apply(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     index: LogIndex,
     command: &Command,

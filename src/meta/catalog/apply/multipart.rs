@@ -28,7 +28,7 @@ use cairn_types::{UploadId, VersionOrder};
 /// aborted even if the deletion is cancelled. `share`, the shard's row for the bucket, says when the last seal
 /// happened.
 pub(crate) fn open_upload(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     share: &ShareRow,
     scope: &KeyScope,
     upload: UploadId,
@@ -43,7 +43,7 @@ pub(crate) fn is_open(share: &ShareRow, row: &UploadRow) -> bool {
 }
 
 /// Begins an upload.
-pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CreateUpload) -> Result<(), Halt> {
+pub(super) fn create_upload(draft: &mut Draft<'_>, command: &CreateUpload) -> Result<(), Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let key = upload_key(scope.bucket, &scope.key, command.upload);
@@ -70,10 +70,7 @@ pub(super) fn create_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &
 }
 
 /// Writes a part. An earlier part with the same number becomes garbage.
-pub(super) fn publish_part<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &PublishPart,
-) -> Result<PartPublished, Halt> {
+pub(super) fn publish_part(draft: &mut Draft<'_>, command: &PublishPart) -> Result<PartPublished, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     if !(1..=PART_NUMBER_MAX).contains(&command.number) {
@@ -105,7 +102,7 @@ pub(super) struct WrittenPart {
 }
 
 /// Writes the row and the body of a part. The body of an earlier part with the same number becomes garbage.
-pub(super) fn write_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PublishPart) -> Result<WrittenPart, Halt> {
+pub(super) fn write_part(draft: &mut Draft<'_>, command: &PublishPart) -> Result<WrittenPart, Halt> {
     let scope = &command.scope;
     let key = part_key(scope.bucket, &scope.key, command.upload, command.number);
     let before: Option<PartRow> = draft.get(&key)?;
@@ -137,7 +134,7 @@ pub(super) fn write_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Pub
 }
 
 /// Ends an upload without making a version.
-pub(super) fn abort_upload<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AbortUpload) -> Result<(), Halt> {
+pub(super) fn abort_upload(draft: &mut Draft<'_>, command: &AbortUpload) -> Result<(), Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let Some(upload) = open_upload(draft.state, &share.row, scope, command.upload)? else {
@@ -160,8 +157,8 @@ pub(super) fn upload_event(scope: &KeyScope, upload: UploadId, event: FeedEvent)
 
 /// Removes the row of an upload. `named` lists the parts that the new version uses, and these parts are kept. If the
 /// upload has other parts, one garbage row is written for all of them.
-pub(super) fn end_upload<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn end_upload(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     scope: &KeyScope,
     upload: UploadId,
@@ -179,8 +176,8 @@ pub(super) fn end_upload<S: CatalogRead>(
 
 /// Removes the body of a part. `replaced_by` is the part's new body, if any. If both bodies are inline (stored in the
 /// metadata), the new body overwrites the same row, so nothing is deleted.
-pub(super) fn discard_part_body<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn discard_part_body(
+    draft: &mut Draft<'_>,
     scope: &KeyScope,
     holder: PartHolder,
     part: &PartRow,
@@ -201,7 +198,7 @@ pub(super) fn discard_part_body<S: CatalogRead>(
 }
 
 /// Writes the rows for a part's body: the bytes themselves if they are inline, and otherwise the rows of the run.
-fn place_part<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PublishPart) -> Result<PartBody, Halt> {
+fn place_part(draft: &mut Draft<'_>, command: &PublishPart) -> Result<PartBody, Halt> {
     let scope = &command.scope;
     match &command.body {
         Body::Inline(bytes) if bytes.len() > INLINE_BYTES_MAX => refuse(Refusal::OutOfBounds),

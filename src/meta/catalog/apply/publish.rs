@@ -17,13 +17,9 @@ use crate::format::OBJECT_KINDS_FORMAT;
 use crate::keys::version_key;
 use crate::reply::{Published, Refusal};
 use crate::rows::{FeedEvent, VersionKind, VersionRow, VersioningMode};
-use crate::state::CatalogRead;
 
 /// Writes a version with a new body.
-pub(super) fn publish_version<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &PublishVersion,
-) -> Result<Published, Halt> {
+pub(super) fn publish_version(draft: &mut Draft<'_>, command: &PublishVersion) -> Result<Published, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let mut edit = KeyEdit::read(draft, &command.scope, command.versioning)?;
     check_precondition(&command.precondition, edit.current())?;
@@ -45,7 +41,7 @@ pub(super) fn publish_version<S: CatalogRead>(
     Ok(version_name(&version))
 }
 
-fn kind_of<S: CatalogRead>(draft: &Draft<'_, S>, command: &PublishVersion) -> Result<VersionKind, Halt> {
+fn kind_of(draft: &Draft<'_>, command: &PublishVersion) -> Result<VersionKind, Halt> {
     let kind = match &command.meta.symlink_target {
         Some(_) => VersionKind::Symlink,
         None if command.appendable => VersionKind::Appendable,
@@ -57,10 +53,7 @@ fn kind_of<S: CatalogRead>(draft: &Draft<'_, S>, command: &PublishVersion) -> Re
 /// Replaces the latest version with a version that has new metadata and the same body. Refuses unless `command.source`
 /// is still both the latest version and the null version. Also refuses if versioning is enabled, because the old
 /// version must then keep its body.
-pub(super) fn replace_metadata<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &ReplaceMetadata,
-) -> Result<Published, Halt> {
+pub(super) fn replace_metadata(draft: &mut Draft<'_>, command: &ReplaceMetadata) -> Result<Published, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let mut edit = KeyEdit::read(draft, scope, command.versioning)?;

@@ -16,12 +16,12 @@ use crate::keys::{Table, account_key, account_slice_key, owned_buckets_prefix, p
 use crate::limits::BUCKET_QUOTA_MAX;
 use crate::reply::Refusal;
 use crate::rows::{AccountRow, Amount, QuotaBound, QuotaHolder, RESERVED_NAMESPACE, ShareRow, Shortfall, Slice};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Counts a command's change of `share` in the slices of the bucket and of its owner. `before` is the share's amount
 /// before the command. Only the net growth must fit, so a full bucket still lets a client replace an object.
-pub(super) fn charge<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn charge(
+    draft: &mut Draft<'_>,
     bucket: BucketId,
     share: &mut ShareRow,
     before: Amount,
@@ -53,7 +53,7 @@ pub(super) fn charge<S: CatalogRead>(
 }
 
 /// Subtracts a deleted share from its owner's slice. Such a share is empty, except after a restore from a backup.
-pub(super) fn forget_share<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &ShareRow) -> Result<(), ReadError> {
+pub(super) fn forget_share(draft: &mut Draft<'_>, share: &ShareRow) -> Result<(), ReadError> {
     if let Some(account) = &share.counted_for {
         let slice = draft.account_slice(account)?;
         slice.used = slice.used.minus(Amount::of_usage(&share.usage));
@@ -62,16 +62,12 @@ pub(super) fn forget_share<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &Sha
 }
 
 /// Returns whether any account has a slice in this shard. A new bucket might then belong to such an account.
-pub(super) fn has_account_slices<S: CatalogRead>(draft: &Draft<'_, S>) -> Result<bool, ReadError> {
+pub(super) fn has_account_slices(draft: &Draft<'_>) -> Result<bool, ReadError> {
     Ok(draft.has_reached(QUOTA_FORMAT)? && has_rows(draft, shard_prefix(Table::AccountSlice, draft.shard.shard), 1)?)
 }
 
 /// For the root shard: refuses if the account has as many buckets as its quota allows.
-pub(super) fn check_new_bucket<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    owner: &CanonicalId,
-    namespace: &str,
-) -> Result<(), Halt> {
+pub(super) fn check_new_bucket(draft: &Draft<'_>, owner: &CanonicalId, namespace: &str) -> Result<(), Halt> {
     if namespace == RESERVED_NAMESPACE {
         return Ok(());
     }
@@ -86,7 +82,7 @@ pub(super) fn check_new_bucket<S: CatalogRead>(
     Ok(())
 }
 
-pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSlice) -> Result<(), Halt> {
+pub(super) fn open(draft: &mut Draft<'_>, command: &OpenSlice) -> Result<(), Halt> {
     check_name(&[&command.account.digits])?;
     if !has_slice(draft, &command.account)? {
         *draft.account_slice(&command.account)? = Slice::unlimited(Amount::default());
@@ -94,7 +90,7 @@ pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSlice
     Ok(())
 }
 
-pub(super) fn name_owner<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NameOwner) -> Result<(), Halt> {
+pub(super) fn name_owner(draft: &mut Draft<'_>, command: &NameOwner) -> Result<(), Halt> {
     let key = share_key(draft.shard.shard, command.bucket);
     // A share that is created later asks for its owner.
     let Some(mut share) = draft.get::<ShareRow>(&key)?.filter(|share| share.counted_for.is_none()) else {
@@ -110,7 +106,7 @@ pub(super) fn name_owner<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Nam
     Ok(())
 }
 
-pub(super) fn take<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &TakeSlice) -> Result<Slice, Halt> {
+pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSlice) -> Result<Slice, Halt> {
     edit(draft, &command.holder, |slice| {
         if command.round <= slice.round {
             return refuse(Refusal::DivisionOvertaken);
@@ -121,7 +117,7 @@ pub(super) fn take<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &TakeSlice
     })
 }
 
-pub(super) fn give<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GiveSlice) -> Result<(), Halt> {
+pub(super) fn give(draft: &mut Draft<'_>, command: &GiveSlice) -> Result<(), Halt> {
     edit(draft, &command.holder, |slice| {
         if command.round != slice.round {
             return refuse(Refusal::DivisionOvertaken);
@@ -131,8 +127,8 @@ pub(super) fn give<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &GiveSlice
     })
 }
 
-fn edit<S: CatalogRead, T>(
-    draft: &mut Draft<'_, S>,
+fn edit<T>(
+    draft: &mut Draft<'_>,
     holder: &QuotaHolder,
     change: impl FnOnce(&mut Slice) -> Result<T, Halt>,
 ) -> Result<T, Halt> {
@@ -149,12 +145,12 @@ fn edit<S: CatalogRead, T>(
     }
 }
 
-fn has_slice<S: CatalogRead>(draft: &Draft<'_, S>, account: &CanonicalId) -> Result<bool, ReadError> {
+fn has_slice(draft: &Draft<'_>, account: &CanonicalId) -> Result<bool, ReadError> {
     Ok(draft.get::<Slice>(&account_slice_key(draft.shard.shard, account))?.is_some())
 }
 
 /// Returns whether at least `count` rows begin with `prefix`.
-fn has_rows<S: CatalogRead>(draft: &Draft<'_, S>, prefix: Vec<u8>, count: u64) -> Result<bool, ReadError> {
+fn has_rows(draft: &Draft<'_>, prefix: Vec<u8>, count: u64) -> Result<bool, ReadError> {
     let range = prefix_range(prefix);
     let mut rows = draft.state.scan(&range.start[..]..&range.end[..]).take(count as usize);
     Ok(rows.try_fold(0, |found, row| row.map(|_| found + 1))? == count)

@@ -12,7 +12,7 @@ use crate::rows::{ClusterRow, RangeRow, ShardRow};
 use crate::state::{CatalogRead, ReadError, contradiction, read_row};
 
 /// Gives a new shard its range. Refuses if the shard already has a different range.
-pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) -> Result<(), Halt> {
+pub(super) fn set(draft: &mut Draft<'_>, range: &RangeRow) -> Result<(), Halt> {
     let row = shard_row(draft.state, draft.shard.shard)?;
     match &row.range {
         Some(known) if known == range => Ok(()),
@@ -26,7 +26,7 @@ pub(super) fn set<S: CatalogRead>(draft: &mut Draft<'_, S>, range: &RangeRow) ->
 
 /// Sets the region number that new versions get. The root shard stores no versions, and keeps the number in the row of
 /// the cluster.
-pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, &region: &RegionNumber) -> Result<(), Halt> {
+pub(super) fn set_region(draft: &mut Draft<'_>, &region: &RegionNumber) -> Result<(), Halt> {
     if region == RegionNumber(0) {
         return refuse(Refusal::OutOfBounds);
     }
@@ -41,18 +41,18 @@ pub(super) fn set_region<S: CatalogRead>(draft: &mut Draft<'_, S>, &region: &Reg
 }
 
 /// Reads a shard's row about itself. A new shard has the default row.
-pub(crate) fn shard_row(state: &impl CatalogRead, shard: ShardId) -> Result<ShardRow, ReadError> {
+pub(crate) fn shard_row(state: &dyn CatalogRead, shard: ShardId) -> Result<ShardRow, ReadError> {
     Ok(read_row(state, &shard_key(shard))?.unwrap_or_default())
 }
 
 /// Reads a shard's key range. Returns the empty range if none has been set.
-pub fn range_of(state: &impl CatalogRead, shard: ShardId) -> Result<RangeRow, ReadError> {
+pub fn range_of(state: &dyn CatalogRead, shard: ShardId) -> Result<RangeRow, ReadError> {
     Ok(shard_row(state, shard)?.range.unwrap_or_else(RangeRow::none))
 }
 
 /// Builds the `ShardContext` of a shard from `state`. The caller must build the context again after each command for
 /// which [`CommandRules::changes_context`](crate::command::CommandRules::changes_context) is true.
-pub fn context_of(state: &impl CatalogRead, shard: ShardId, release: Release) -> Result<ShardContext, ReadError> {
+pub fn context_of(state: &dyn CatalogRead, shard: ShardId, release: Release) -> Result<ShardContext, ReadError> {
     let row = if shard == ShardId::ROOT { ShardRow::default() } else { shard_row(state, shard)? };
     let range = row.range.unwrap_or_else(RangeRow::none).key_range();
     let range = range.ok_or_else(|| contradiction(&shard_key(shard), "a position of the range is too short"))?;

@@ -26,7 +26,7 @@ use crate::keys::{ObjectRowKey, ShardContext, Table, object_range, reader_key};
 use crate::limits::{COMPARISON_RESUME_BYTES_MAX, LANES, READERS_PER_BUCKET_MAX, SET_ASIDE_PER_COMMAND_MAX};
 use crate::reply::{Refusal, Stepped};
 use crate::rows::{FeedState, FeedTotals, Gap, GapCause, ReaderId, ReaderKind, ReaderRow, SetAsideRow};
-use crate::state::{CatalogRead, ReadError, decode_row};
+use crate::state::{ReadError, decode_row};
 
 /// Edits the row of a reader. The row is read at the start of a command and written at its end.
 pub(super) struct ReaderEdit {
@@ -44,37 +44,29 @@ impl ReaderEdit {
     }
 
     /// Reads a reader. Refuses if the bucket has no such reader.
-    pub(super) fn read<S: CatalogRead>(draft: &Draft<'_, S>, share: &Share, id: ReaderId) -> Result<Self, Halt> {
+    pub(super) fn read(draft: &Draft<'_>, share: &Share, id: ReaderId) -> Result<Self, Halt> {
         match draft.get(&reader_key(draft.shard.shard, share.bucket, id))? {
             Some(row) => Ok(Self::of(id, row)),
             None => refuse(Refusal::NoSuchReader),
         }
     }
 
-    pub(super) fn read_all<S: CatalogRead>(draft: &Draft<'_, S>, share: &Share) -> Result<Vec<Self>, ReadError> {
+    pub(super) fn read_all(draft: &Draft<'_>, share: &Share) -> Result<Vec<Self>, ReadError> {
         share.row.feed.iter().flat_map(FeedState::reader_ids).map(|id| Self::required(draft, share, id)).collect()
     }
 
     /// Reads all readers except `id`.
-    pub(super) fn read_others<S: CatalogRead>(
-        draft: &Draft<'_, S>,
-        share: &Share,
-        id: ReaderId,
-    ) -> Result<Vec<Self>, ReadError> {
+    pub(super) fn read_others(draft: &Draft<'_>, share: &Share, id: ReaderId) -> Result<Vec<Self>, ReadError> {
         let others = share.row.feed.iter().flat_map(FeedState::reader_ids).filter(|other| *other != id);
         others.map(|other| Self::required(draft, share, other)).collect()
     }
 
-    pub(super) fn required<S: CatalogRead>(
-        draft: &Draft<'_, S>,
-        share: &Share,
-        id: ReaderId,
-    ) -> Result<Self, ReadError> {
+    pub(super) fn required(draft: &Draft<'_>, share: &Share, id: ReaderId) -> Result<Self, ReadError> {
         Ok(Self::of(id, draft.required(&reader_key(draft.shard.shard, share.bucket, id))?))
     }
 
     /// Opens a gap, or widens the open one. The gap gets a new id, and a running comparison must begin again.
-    pub(super) fn open_gap<S: CatalogRead>(&mut self, draft: &Draft<'_, S>, new: Gap) {
+    pub(super) fn open_gap(&mut self, draft: &Draft<'_>, new: Gap) {
         let old = self.row.gap.unwrap_or(new);
         self.row.gap = Some(Gap {
             id: draft.index.0,
@@ -89,7 +81,7 @@ impl ReaderEdit {
     /// Records that a change up to the sequence number `last` found no room among the set-aside rows. A running
     /// comparison goes on. If it began again, it would meet the same refused version, and would never get past that
     /// key.
-    pub(super) fn note_overflow<S: CatalogRead>(&mut self, draft: &Draft<'_, S>, last: u64) -> Result<(), ReadError> {
+    pub(super) fn note_overflow(&mut self, draft: &Draft<'_>, last: u64) -> Result<(), ReadError> {
         match &mut self.row.gap {
             Some(gap) if draft.has_reached(SECOND_COPY_FORMAT)? => {
                 *gap = Gap { cause: gap.cause.max(GapCause::Overflow), first: 0, last: gap.last.max(last), ..*gap };
@@ -101,7 +93,7 @@ impl ReaderEdit {
     }
 
     /// Writes the row, and updates the counts in `share`.
-    pub(super) fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>, share: &mut Share) {
+    pub(super) fn store(self, draft: &mut Draft<'_>, share: &mut Share) {
         self.uncount(share);
         let feed = share.feed_state();
         feed.gaps += u32::from(self.row.gap.is_some());
@@ -110,7 +102,7 @@ impl ReaderEdit {
     }
 
     /// Deletes the row, and removes the reader from `share`.
-    fn delete<S: CatalogRead>(self, draft: &mut Draft<'_, S>, share: &mut Share) {
+    fn delete(self, draft: &mut Draft<'_>, share: &mut Share) {
         self.uncount(share);
         let feed = share.feed_state();
         feed.readers.retain(|id| *id != self.id);
@@ -128,7 +120,7 @@ impl ReaderEdit {
 }
 
 /// Adds a reader. If the reader exists already, it keeps its cursors.
-pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader) -> Result<(), Halt> {
+pub(super) fn add(draft: &mut Draft<'_>, command: &AddReader) -> Result<(), Halt> {
     let row = share_or_new(draft, command.bucket, command.known_at)?;
     let mut share = Share::of(draft, command.bucket, row).if_open()?;
     // Raise the share's configuration version to `added_under`. The sender has read that version from the root shard,
@@ -156,11 +148,7 @@ pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AddReader)
     Ok(())
 }
 
-fn new_reader<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    share: &mut Share,
-    command: &AddReader,
-) -> Result<ReaderEdit, Halt> {
+fn new_reader(draft: &Draft<'_>, share: &mut Share, command: &AddReader) -> Result<ReaderEdit, Halt> {
     let feed = share.feed_state();
     if feed.readers.len() >= READERS_PER_BUCKET_MAX {
         return refuse(Refusal::TooManyReaders);
@@ -182,7 +170,7 @@ fn new_reader<S: CatalogRead>(
 
 /// Removes a reader. That can take several commands if other readers have set-aside rows too: the rows of all readers
 /// are interleaved, so this reader's rows must be deleted one by one.
-pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveReader) -> Result<Stepped, Halt> {
+pub(super) fn remove(draft: &mut Draft<'_>, command: &RemoveReader) -> Result<Stepped, Halt> {
     let mut share = Share::open_for(draft, command.bucket, command.reader)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     if command.unused_in <= reader.row.added_under {
@@ -212,11 +200,7 @@ pub(super) fn remove<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RemoveR
 }
 
 /// Deletes a reader that has no set-aside rows, and the feed rows that only this reader needed.
-pub(super) fn drop_reader<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    reader: ReaderEdit,
-) -> Result<(), ReadError> {
+pub(super) fn drop_reader(draft: &mut Draft<'_>, share: &mut Share, reader: ReaderEdit) -> Result<(), ReadError> {
     let others = ReaderEdit::read_others(draft, share, reader.id)?;
     let head = share.feed_state().head;
     trim(draft, share, others.iter().map(|other| other.row.slowest()).min().unwrap_or(head))?;
@@ -231,8 +215,8 @@ pub(super) fn drop_reader<S: CatalogRead>(
 
 /// Examines the next set-aside rows of the bucket, and deletes those of the reader. After the last row, the next call
 /// begins at the first row again: a replicator may have added rows in the meantime.
-fn delete_some_set_aside<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn delete_some_set_aside(
+    draft: &mut Draft<'_>,
     command: &RemoveReader,
     reader: &mut ReaderRow,
 ) -> Result<(), ReadError> {
@@ -252,7 +236,7 @@ fn delete_some_set_aside<S: CatalogRead>(
     Ok(())
 }
 
-pub(super) fn open_gap<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenGap) -> Result<(), Halt> {
+pub(super) fn open_gap(draft: &mut Draft<'_>, command: &OpenGap) -> Result<(), Halt> {
     let mut share = Share::open(draft, command.bucket)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     let last = share.feed_state().head.sequence;
@@ -263,7 +247,7 @@ pub(super) fn open_gap<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenG
 }
 
 /// Records the progress or the result of a comparison.
-pub(super) fn note_comparison<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteComparison) -> Result<(), Halt> {
+pub(super) fn note_comparison(draft: &mut Draft<'_>, command: &NoteComparison) -> Result<(), Halt> {
     let mut share = Share::open(draft, command.bucket)?;
     let mut reader = ReaderEdit::read(draft, &share, command.reader)?;
     let row = &mut reader.row;

@@ -8,23 +8,22 @@ use super::halt::{Halt, refuse};
 use crate::command::FragmentNote;
 use crate::reply::Refusal;
 use crate::rows::FragmentSet;
-use crate::state::CatalogRead;
 
 /// Records that a fragment is no longer missing.
-pub(super) fn clear<S: CatalogRead>(draft: &mut Draft<'_, S>, note: &FragmentNote) -> Result<(), Halt> {
+pub(super) fn clear(draft: &mut Draft<'_>, note: &FragmentNote) -> Result<(), Halt> {
     change(draft, note, |missing, index| {
         missing.remove(index);
     })
 }
 
 /// Records that a fragment is missing.
-pub(super) fn mark<S: CatalogRead>(draft: &mut Draft<'_, S>, note: &FragmentNote) -> Result<(), Halt> {
+pub(super) fn mark(draft: &mut Draft<'_>, note: &FragmentNote) -> Result<(), Halt> {
     change(draft, note, FragmentSet::insert)
 }
 
 /// Changes the set of missing fragments of a blob with `edit`. Does nothing if no version or part uses the blob.
-fn change<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn change(
+    draft: &mut Draft<'_>,
     note: &FragmentNote,
     edit: impl Fn(&mut FragmentSet, FragmentIndex),
 ) -> Result<(), Halt> {

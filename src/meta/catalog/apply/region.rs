@@ -13,14 +13,10 @@ use crate::limits::{
 };
 use crate::reply::Refusal;
 use crate::rows::{RegionDocumentRow, ReplicatorEntry, ReplicatorRoster};
-use crate::state::CatalogRead;
 
 /// Records a replicator's report that it is running, and drops the replicators that have stopped reporting. If a
 /// replicator joins or leaves, the roster gets a new epoch.
-pub(super) fn report_replicator<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &ReportReplicator,
-) -> Result<ReplicatorRoster, Halt> {
+pub(super) fn report_replicator(draft: &mut Draft<'_>, command: &ReportReplicator) -> Result<ReplicatorRoster, Halt> {
     let now = draft.now;
     let mut roster: ReplicatorRoster = draft.get(&replicators_key())?.unwrap_or_default();
     let ids = |roster: &ReplicatorRoster| roster.members.iter().map(|member| member.id).collect::<Vec<_>>();
@@ -47,10 +43,7 @@ pub(super) fn report_replicator<S: CatalogRead>(
 }
 
 /// Creates, replaces or removes a region document.
-pub(super) fn put_document<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &PutRegionDocument,
-) -> Result<Option<u64>, Halt> {
+pub(super) fn put_document(draft: &mut Draft<'_>, command: &PutRegionDocument) -> Result<Option<u64>, Halt> {
     check_name(&[&command.name])?;
     let bytes = command.document.as_ref().map_or(0, |document| document.len());
     if command.name.len() > REGION_DOCUMENT_NAME_BYTES_MAX || bytes > REGION_DOCUMENT_BYTES_MAX {

@@ -17,9 +17,8 @@ use crate::keys::{Table, horizon_key, lease_key, prefix_range, root_prefix, sess
 use crate::limits::SESSIONS_MAX;
 use crate::reply::Refusal;
 use crate::rows::{HorizonRow, LeaseRow, SessionRow};
-use crate::state::CatalogRead;
 
-pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSession) -> Result<SessionId, Halt> {
+pub(super) fn open(draft: &mut Draft<'_>, command: &OpenSession) -> Result<SessionId, Halt> {
     check_release(draft, command.node, &command.release)?;
     let range = prefix_range(root_prefix(Table::Lease));
     let mut open = 0;
@@ -45,7 +44,7 @@ pub(super) fn open<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &OpenSessi
 }
 
 /// Renews the lease of a session.
-pub(super) fn renew<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RenewSession) -> Result<(), Halt> {
+pub(super) fn renew(draft: &mut Draft<'_>, command: &RenewSession) -> Result<(), Halt> {
     let key = lease_key(command.session);
     let Some(mut row) = draft.get::<LeaseRow>(&key)? else {
         return refuse(Refusal::NoSuchSession);
@@ -56,11 +55,11 @@ pub(super) fn renew<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RenewSes
     Ok(())
 }
 
-pub(super) fn close<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CloseSession) -> Result<(), Halt> {
+pub(super) fn close(draft: &mut Draft<'_>, command: &CloseSession) -> Result<(), Halt> {
     end(draft, std::iter::once(command.session.0))
 }
 
-pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &FenceSessions) -> Result<(), Halt> {
+pub(super) fn fence(draft: &mut Draft<'_>, command: &FenceSessions) -> Result<(), Halt> {
     if command.sessions.len() > SESSIONS_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -68,7 +67,7 @@ pub(super) fn fence<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &FenceSes
 }
 
 /// Ends sessions. Sessions that are not registered are ignored.
-fn end<S: CatalogRead>(draft: &mut Draft<'_, S>, sessions: impl Iterator<Item = u64>) -> Result<(), Halt> {
+fn end(draft: &mut Draft<'_>, sessions: impl Iterator<Item = u64>) -> Result<(), Halt> {
     let mut ended = false;
     for session in sessions.map(SessionId) {
         if draft.get::<LeaseRow>(&lease_key(session))?.is_some() {

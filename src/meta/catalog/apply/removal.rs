@@ -20,7 +20,7 @@ use crate::keys::{Table, object_range, removal_key};
 use crate::limits::REMOVAL_KEPT_MS;
 use crate::reply::Stepped;
 use crate::rows::{BucketGarbage, GapCause, GarbageRow, LifecycleCause, ReaderRow, RemovalRow, ShareRow, VersionRow};
-use crate::state::{CatalogRead, ReadError, contradiction};
+use crate::state::{ReadError, contradiction};
 
 /// Builds the removal row of a version.
 pub(super) fn row_of(version: &VersionRow, share: &Share, now: UnixMillis) -> RemovalRow {
@@ -43,12 +43,7 @@ pub(super) fn row_of(version: &VersionRow, share: &Share, now: UnixMillis) -> Re
 }
 
 /// Writes a removal row, unless the version has one already.
-pub(super) fn record<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    key: Bytes,
-    row: &RemovalRow,
-) -> Result<(), ReadError> {
+pub(super) fn record(draft: &mut Draft<'_>, share: &mut Share, key: Bytes, row: &RemovalRow) -> Result<(), ReadError> {
     if share.row.removals == 0 || draft.get::<RemovalRow>(&key)?.is_none() {
         share.row.removals += 1;
         draft.put(key, row);
@@ -57,7 +52,7 @@ pub(super) fn record<S: CatalogRead>(
 }
 
 /// Deletes a removal row, if there is one.
-pub(super) fn erase<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share, key: Bytes) -> Result<(), ReadError> {
+pub(super) fn erase(draft: &mut Draft<'_>, share: &mut Share, key: Bytes) -> Result<(), ReadError> {
     if share.row.removals > 0 && draft.get::<RemovalRow>(&key)?.is_some() {
         share.row.removals -= 1;
         draft.delete(key);
@@ -80,7 +75,7 @@ pub(super) fn note_missing_row(share: &mut Share, order: VersionOrder) {
 
 /// Marks a removal row as unneeded, or deletes the row if it was marked long enough ago. The reply says whether the
 /// row is still there.
-pub(super) fn forget<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ForgetRemoval) -> Result<Stepped, Halt> {
+pub(super) fn forget(draft: &mut Draft<'_>, command: &ForgetRemoval) -> Result<Stepped, Halt> {
     let mut share = Share::enter(draft, &command.scope)?;
     let key = removal_key(command.scope.bucket, &command.scope.key, command.order);
     let Some(row) = draft.get::<RemovalRow>(&key)? else { return Ok(Stepped::default()) };
@@ -119,7 +114,7 @@ fn may_fetch_back(reader: &ReaderRow) -> bool {
 }
 
 /// Frees the removal rows and the arriving uploads (unfinished transfers from other buckets) of a deleted bucket.
-pub(super) fn forget_bucket<S: CatalogRead>(draft: &mut Draft<'_, S>, bucket: BucketId, share: &ShareRow) {
+pub(super) fn forget_bucket(draft: &mut Draft<'_>, bucket: BucketId, share: &ShareRow) {
     if share.removals > 0 {
         draft.delete_range(object_range(Table::Removal, &draft.shard.range.clone().within(bucket)));
     }

@@ -21,13 +21,9 @@ use crate::command::{KeyScope, RenameObject};
 use crate::format::GUARDS_FORMAT;
 use crate::reply::{Published, Refusal};
 use crate::rows::{FeedEvent, VersionRow, VersioningMode};
-use crate::state::CatalogRead;
 
 /// Moves the latest version of a key to another key.
-pub(super) fn rename_object<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &RenameObject,
-) -> Result<Published, Halt> {
+pub(super) fn rename_object(draft: &mut Draft<'_>, command: &RenameObject) -> Result<Published, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     let from = source_scope(draft, command)?;
@@ -87,7 +83,7 @@ pub(super) fn rename_object<S: CatalogRead>(
 }
 
 /// Returns the `KeyScope` of the old key. Refuses if the old key is empty, equal to the new key, or in another shard.
-fn source_scope<S: CatalogRead>(draft: &Draft<'_, S>, command: &RenameObject) -> Result<KeyScope, Halt> {
+fn source_scope(draft: &Draft<'_>, command: &RenameObject) -> Result<KeyScope, Halt> {
     let (bucket, key) = (command.scope.bucket, &command.source);
     if key.as_bytes().is_empty() || *key == command.scope.key {
         return refuse(Refusal::OutOfBounds);

@@ -18,10 +18,10 @@ use crate::command::ReplaceBlob;
 use crate::keys::run_key;
 use crate::reply::Refusal;
 use crate::rows::{BlobPlace, GarbageRow, Holder, RunRow, run_of_replaced};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Replaces a blob, if a version or part still uses it.
-pub(super) fn replace_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &ReplaceBlob) -> Result<(), Halt> {
+pub(super) fn replace_blob(draft: &mut Draft<'_>, command: &ReplaceBlob) -> Result<(), Halt> {
     let ReplaceBlob { label, old, new, .. } = command;
     let Some(found) = BlobEdit::find(draft, label, *old)? else { return Err(Refusal::BlobNotUsed(*old).into()) };
     check_blob(draft, new)?;
@@ -38,13 +38,13 @@ pub(super) fn replace_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &R
 
 /// Returns whether the id `blob` is already in use under the label's object key. The id is in use if the label's run
 /// lists it, if a run has this id, or if a replaced blob with this id still waits to be deleted.
-fn is_known<S: CatalogRead>(draft: &Draft<'_, S>, label: &Label, blob: BlobId) -> Result<bool, Halt> {
+fn is_known(draft: &Draft<'_>, label: &Label, blob: BlobId) -> Result<bool, Halt> {
     let is_run = |run| Ok::<_, ReadError>(draft.get::<RunRow>(&run_key(label.bucket, &label.key, run))?.is_some());
     Ok(BlobEdit::find(draft, label, blob)?.is_some() || is_run(RunId(blob))? || is_run(run_of_replaced(blob))?)
 }
 
 /// Puts a blob on the garbage table, as a run of its own.
-fn discard_blob<S: CatalogRead>(draft: &mut Draft<'_, S>, label: &Label, place: &BlobPlace) {
+fn discard_blob(draft: &mut Draft<'_>, label: &Label, place: &BlobPlace) {
     let label = Label { run: run_of_replaced(place.blob), ..label.clone() };
     let row_key = run_key(label.bucket, &label.key, label.run);
     let garbage = draft.put_garbage(&GarbageRow::Run(label));

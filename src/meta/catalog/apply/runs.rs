@@ -24,8 +24,8 @@ use crate::state::{CatalogRead, ReadError, contradiction, required_row};
 ///
 /// The run's own row lists the first `BLOBS_PER_PAGE` blobs, and overflow pages list the rest. Every blob is added to
 /// the counts of its placement group. Blobs with missing fragments are also listed in a `DegradedRow`.
-pub(super) fn introduce<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn introduce(
+    draft: &mut Draft<'_>,
     scope: &KeyScope,
     staged: &StagedRun,
     holder: Holder,
@@ -64,7 +64,7 @@ pub(super) fn introduce<S: CatalogRead>(
 }
 
 /// Refuses a run that is empty or too large, lists a blob twice, or fails `check_blob` for one of its blobs.
-fn check_introducible<S: CatalogRead>(draft: &Draft<'_, S>, staged: &StagedRun) -> Result<(), Halt> {
+fn check_introducible(draft: &Draft<'_>, staged: &StagedRun) -> Result<(), Halt> {
     let total = staged.blobs.iter().try_fold(0u64, |sum, blob| sum.checked_add(blob.length));
     if !(1..=BLOBS_PER_RUN_MAX).contains(&staged.blobs.len()) || total.is_none() {
         return refuse(Refusal::OutOfBounds);
@@ -84,7 +84,7 @@ fn check_introducible<S: CatalogRead>(draft: &Draft<'_, S>, staged: &StagedRun) 
 
 /// Refuses a blob that belongs to another session, is resolved (see the module comment), is empty, or lists a missing
 /// fragment that its geometry does not have.
-pub(super) fn check_blob<S: CatalogRead>(draft: &Draft<'_, S>, place: &BlobPlace) -> Result<(), Halt> {
+pub(super) fn check_blob(draft: &Draft<'_>, place: &BlobPlace) -> Result<(), Halt> {
     if place.blob.session != draft.session || draft.session_row.is_resolved(place.blob.sequence) {
         return Err(Refusal::BlobNotIntroducible(place.blob).into());
     }
@@ -114,8 +114,8 @@ pub(super) fn degraded_blob(ordinal: u32, blob: &BlobPlace) -> DegradedBlob {
 }
 
 /// Transfers a run to a new holder. `key` is the row key of the run. `from` must be the current holder.
-pub(super) fn change_holder<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn change_holder(
+    draft: &mut Draft<'_>,
     key: &Bytes,
     from: &Holder,
     to: Holder,
@@ -130,8 +130,8 @@ pub(super) fn change_holder<S: CatalogRead>(
 }
 
 /// Reads the overflow pages of a run in order. They list the blobs that do not fit in the run's own row.
-pub(crate) fn further_pages<'a, S: CatalogRead>(
-    state: &'a S,
+pub(crate) fn further_pages<'a>(
+    state: &'a dyn CatalogRead,
     label: &'a Label,
     pages: usize,
 ) -> impl Iterator<Item = Result<RunPageRow, ReadError>> + 'a {
@@ -140,8 +140,8 @@ pub(crate) fn further_pages<'a, S: CatalogRead>(
 }
 
 /// Puts a run on the garbage table, and subtracts its blobs from the blob counts of the placement groups.
-pub(super) fn discard<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn discard(
+    draft: &mut Draft<'_>,
     bucket: BucketId,
     key: &ObjectKey,
     run: RunId,

@@ -20,12 +20,11 @@ use crate::keys::sender_epoch_key;
 use crate::limits::{ARRIVAL_AGE_MAX_MS, ARRIVAL_AHEAD_MAX_MS, IMPORT_AHEAD_MAX_MS, SOURCE_NAME_BYTES_MAX};
 use crate::reply::Refusal;
 use crate::rows::{SenderEpochRow, VersionRow, VersioningMode};
-use crate::state::CatalogRead;
 
 /// Reads this shard's row for the bucket (the "share"), like `Share::enter`. Also refuses a bucket without versioning,
 /// a request whose sending time is too far from the shard's time, and a request from a replicator with an outdated
 /// epoch. An import needs none of these checks, because the configuration version shuts it out after its migration.
-pub(super) fn enter<S: CatalogRead>(draft: &mut Draft<'_, S>, terms: &ArrivalTerms) -> Result<Share, Halt> {
+pub(super) fn enter(draft: &mut Draft<'_>, terms: &ArrivalTerms) -> Result<Share, Halt> {
     let share = Share::enter(draft, &terms.scope)?;
     if terms.access == SenderAccess::Import {
         return Ok(share);
@@ -52,22 +51,14 @@ pub(super) fn enter<S: CatalogRead>(draft: &mut Draft<'_, S>, terms: &ArrivalTer
 
 /// Refuses a version or change whose time is too far in the future. If it were accepted, all later writes of the key
 /// would get times in the future too, because each must be newer than the one before.
-pub(super) fn check_not_ahead<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    terms: &ArrivalTerms,
-    time: u64,
-) -> Result<(), Halt> {
+pub(super) fn check_not_ahead(draft: &Draft<'_>, terms: &ArrivalTerms, time: u64) -> Result<(), Halt> {
     let ahead_max = if terms.access == SenderAccess::Import { IMPORT_AHEAD_MAX_MS } else { ARRIVAL_AHEAD_MAX_MS };
     if time > draft.now.0.saturating_add(ahead_max) { refuse(Refusal::ArrivalTooEarly) } else { Ok(()) }
 }
 
 /// Refuses unless the sender is allowed to change or remove `version`. A replica accepts changes from its source. For
 /// an adopted replica, and for a version that was written in this bucket, `terms.access` decides.
-pub(super) fn check_access<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    terms: &ArrivalTerms,
-    version: &VersionRow,
-) -> Result<(), Halt> {
+pub(super) fn check_access(draft: &Draft<'_>, terms: &ArrivalTerms, version: &VersionRow) -> Result<(), Halt> {
     let is_allowed = match &version.replica {
         Some(replica)
             if replica.source != terms.sender.source && terms.sender.adopted.contains(&replica.source.cluster) =>
@@ -80,7 +71,7 @@ pub(super) fn check_access<S: CatalogRead>(
     if is_allowed { Ok(()) } else { refuse(Refusal::VersionConflict) }
 }
 
-fn raise_epoch<S: CatalogRead>(draft: &mut Draft<'_, S>, sender: &ArrivalSender) -> Result<(), Halt> {
+fn raise_epoch(draft: &mut Draft<'_>, sender: &ArrivalSender) -> Result<(), Halt> {
     let key = sender_epoch_key(draft.shard.shard, sender.source.cluster);
     let row: SenderEpochRow = draft.get(&key)?.unwrap_or_default();
     if sender.epoch < row.epoch && !Bug::OldReplicatorAccepted.is_planted() {

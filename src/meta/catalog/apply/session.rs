@@ -34,7 +34,7 @@ pub(super) enum Admission {
 ///
 /// A command of a session is refused if the session is fenced, or if the request's number is below the request floor. A
 /// retry gets the stored reply. A new request runs, unless the shard already keeps too many replies for the session.
-pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Command) -> Result<Admission, ReadError> {
+pub(super) fn admit(state: &dyn CatalogRead, shard: &ShardContext, command: &Command) -> Result<Admission, ReadError> {
     let refused = |refusal| Ok(Admission::Answer(Box::new(Reply::Refused(refusal))));
     let rule = command.body.rules().session;
     if command.session == SessionId(0) {
@@ -74,7 +74,7 @@ pub(super) fn admit(state: &impl CatalogRead, shard: &ShardContext, command: &Co
 /// Returns the row of a session, or `None` if the session is fenced. If the session has no row, its id decides: below
 /// the shard's `HorizonRow::horizon` the session is fenced; otherwise it is new and gets a default row.
 pub(crate) fn live_session(
-    state: &impl CatalogRead,
+    state: &dyn CatalogRead,
     shard: &ShardContext,
     session: SessionId,
 ) -> Result<Option<SessionRow>, ReadError> {
@@ -88,7 +88,7 @@ pub(crate) fn live_session(
 /// Stores the reply of a command that ran. Also raises the session's request floor to `floor`, and deletes the replies
 /// of requests with lower numbers. The floor never rises above this command's number, because a retry may still need
 /// this command's reply.
-pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, floor: RequestNumber, reply: &Reply) {
+pub(super) fn record(draft: &mut Draft<'_>, floor: RequestNumber, reply: &Reply) {
     let (shard, session, number) = (draft.shard.shard, draft.session, draft.number);
     let mut row = std::mem::take(&mut draft.session_row);
     row.request_floor = row.request_floor.max(floor.min(number));
@@ -101,6 +101,6 @@ pub(super) fn record<S: CatalogRead>(draft: &mut Draft<'_, S>, floor: RequestNum
 }
 
 /// Applies `Noop`. The sender only wants to know whether [`admit`] accepts the session.
-pub(super) fn noop<S: CatalogRead>(_draft: &mut Draft<'_, S>) -> Result<(), Halt> {
+pub(super) fn noop(_draft: &mut Draft<'_>) -> Result<(), Halt> {
     Ok(())
 }

@@ -16,9 +16,9 @@ use crate::keys::{tombstone_key, version_key};
 use crate::limits::SETTLED_VERSIONS_MAX;
 use crate::reply::{ImportOutcome, Refusal};
 use crate::rows::{FeedEvent, FeedMark, HeadSummary, TombstoneRow, VersionRow, VersioningMode};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
-pub(super) fn settle<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SettleKey) -> Result<ImportOutcome, Halt> {
+pub(super) fn settle(draft: &mut Draft<'_>, command: &SettleKey) -> Result<ImportOutcome, Halt> {
     let scope = &command.scope;
     let against = &command.settlement.against;
     let mut share = Share::enter(draft, scope)?;
@@ -46,8 +46,8 @@ pub(super) fn settle<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SettleK
 }
 
 /// Returns whether no client has changed the key since the operator saw it.
-pub(super) fn is_as_seen<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+pub(super) fn is_as_seen(
+    draft: &Draft<'_>,
     scope: &KeyScope,
     edit: &KeyEdit,
     settlement: &Settlement,
@@ -60,8 +60,8 @@ pub(super) fn is_as_seen<S: CatalogRead>(
 ///
 /// A null version replaces the client's change, so the key follows its source again. Any other version stands above
 /// those of clients. No import may do that, so it counts as a client's.
-pub(super) fn take_source<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn take_source(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     scope: &KeyScope,
     version: &mut VersionRow,
@@ -81,20 +81,11 @@ pub(super) fn take_source<S: CatalogRead>(
     Ok(())
 }
 
-fn latest_of<S: CatalogRead>(
-    draft: &Draft<'_, S>,
-    scope: &KeyScope,
-    edit: &KeyEdit,
-) -> Result<Option<VersionRow>, ReadError> {
+fn latest_of(draft: &Draft<'_>, scope: &KeyScope, edit: &KeyEdit) -> Result<Option<VersionRow>, ReadError> {
     edit.head.as_ref().map(|head| draft.required(&version_key(scope.bucket, &scope.key, head.latest))).transpose()
 }
 
-fn discard_null<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    scope: &KeyScope,
-    edit: &mut KeyEdit,
-) -> Result<(), Halt> {
+fn discard_null(draft: &mut Draft<'_>, share: &mut Share, scope: &KeyScope, edit: &mut KeyEdit) -> Result<(), Halt> {
     if let Some(latest) = latest_of(draft, scope, edit)?.filter(|latest| latest.null) {
         check_removable(&latest, draft.trusted_now, Bypass::No)?;
         edit.remove(draft, share, &latest, OldBody::Discard)?;
@@ -104,8 +95,8 @@ fn discard_null<S: CatalogRead>(
 }
 
 /// Changes the versions that the command names. A handler cannot read its own writes, so each is written once.
-fn mark_versions<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn mark_versions(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     command: &SettleKey,
     edit: &mut KeyEdit,

@@ -21,7 +21,7 @@ use crate::rows::{
     Amount, BucketAddress, FeedEvent, FeedMark, FeedPosition, FeedRow, FeedState, LifecycleCause, MigrationId,
     ReaderId, Requester, Row, ShareRow, ShareState, Subscriber, VersionRow, lane_of,
 };
-use crate::state::{CatalogRead, ReadError, contradiction};
+use crate::state::{ReadError, contradiction};
 
 /// A share. It is read at the start of a command and written at its end.
 pub(super) struct Share {
@@ -43,7 +43,7 @@ pub(super) struct Share {
 impl Share {
     /// Reads the share of a key's bucket. Refuses if the key lies in another shard, the bucket is sealed, or the
     /// command was authorised under an outdated configuration.
-    pub(super) fn enter<S: CatalogRead>(draft: &Draft<'_, S>, scope: &KeyScope) -> Result<Self, Halt> {
+    pub(super) fn enter(draft: &Draft<'_>, scope: &KeyScope) -> Result<Self, Halt> {
         if scope.key.as_bytes().is_empty() {
             return refuse(Refusal::OutOfBounds);
         }
@@ -69,7 +69,7 @@ impl Share {
     }
 
     /// Begins to edit `row`, for a command that concerns no single key.
-    pub(super) fn of<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId, row: ShareRow) -> Self {
+    pub(super) fn of(draft: &Draft<'_>, bucket: BucketId, row: ShareRow) -> Self {
         Self {
             bucket,
             key: share_key(draft.shard.shard, bucket),
@@ -83,7 +83,7 @@ impl Share {
     }
 
     /// Reads the share of a bucket. Refuses if the shard does not know the bucket.
-    pub(super) fn read<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId) -> Result<Self, Halt> {
+    pub(super) fn read(draft: &Draft<'_>, bucket: BucketId) -> Result<Self, Halt> {
         match draft.get(&share_key(draft.shard.shard, bucket))? {
             Some(row) => Ok(Self::of(draft, bucket, row)),
             None => refuse(Refusal::UnknownBucket),
@@ -91,16 +91,12 @@ impl Share {
     }
 
     /// Does the same as `read`, and also refuses if the bucket is sealed.
-    pub(super) fn open<S: CatalogRead>(draft: &Draft<'_, S>, bucket: BucketId) -> Result<Self, Halt> {
+    pub(super) fn open(draft: &Draft<'_>, bucket: BucketId) -> Result<Self, Halt> {
         Self::read(draft, bucket)?.if_open()
     }
 
     /// Does the same as `open`, but lets a reader that sends events go on in a sealed bucket.
-    pub(super) fn open_for<S: CatalogRead>(
-        draft: &Draft<'_, S>,
-        bucket: BucketId,
-        reader: ReaderId,
-    ) -> Result<Self, Halt> {
+    pub(super) fn open_for(draft: &Draft<'_>, bucket: BucketId, reader: ReaderId) -> Result<Self, Halt> {
         let share = Self::read(draft, bucket)?;
         let sends_events = share.row.feed.iter().flat_map(FeedState::notifiers).any(|id| id == reader);
         if sends_events { Ok(share) } else { share.if_open() }
@@ -114,7 +110,7 @@ impl Share {
 
     /// Writes the share, and adds the bucket to the table `News` or removes it from there. Refuses if the command has
     /// added more data than a quota allows. Every change of the counters ends here, so no command can forget the quota.
-    pub(super) fn store<S: CatalogRead>(mut self, draft: &mut Draft<'_, S>) -> Result<(), Halt> {
+    pub(super) fn store(mut self, draft: &mut Draft<'_>) -> Result<(), Halt> {
         quota::charge(draft, self.bucket, &mut self.row, self.amount_before)?;
         match (self.had_news, has_news(&self.row)) {
             (false, true) => draft.put(news_key(draft.shard.shard, self.bucket), &()),
@@ -201,9 +197,9 @@ impl Share {
     /// Writes a feed row for a client's change to `version`, if the feed is on. Returns the new value for
     /// `version.feed`, which links the version to the feed. If this command creates the version, the old value is
     /// ignored, because it may have been copied from another version.
-    pub(super) fn feed<S: CatalogRead>(
+    pub(super) fn feed(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         key: &ObjectKey,
         version: &VersionRow,
         event: FeedEvent,
@@ -228,9 +224,9 @@ impl Share {
     }
 
     /// Writes a feed row that replication skips, if the feed has a subscriber.
-    pub(super) fn tell_subscribers<S: CatalogRead>(
+    pub(super) fn tell_subscribers(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         key: &ObjectKey,
         version: &VersionRow,
         event: FeedEvent,
@@ -241,13 +237,13 @@ impl Share {
     }
 
     /// Writes a feed row about an upload, if a subscriber wants such rows.
-    pub(super) fn feed_upload<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, row: impl FnOnce() -> FeedRow) {
+    pub(super) fn feed_upload(&mut self, draft: &mut Draft<'_>, row: impl FnOnce() -> FeedRow) {
         if self.subscribers().iter().any(|subscriber| subscriber.wants_uploads) {
             self.append_for_subscribers(draft, row());
         }
     }
 
-    fn append_for_subscribers<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, row: FeedRow) {
+    fn append_for_subscribers(&mut self, draft: &mut Draft<'_>, row: FeedRow) {
         self.append(
             draft,
             FeedRow { requester: self.requester.clone(), cause: self.cause, subscribers_only: true, ..row },
@@ -260,9 +256,9 @@ impl Share {
     /// The row is needed in two cases. First, a reader has asked for all arriving changes. Second, the version was
     /// written in this bucket or is an adopted replica, and the change must be passed on to a destination other than
     /// `origin`.
-    pub(super) fn feed_arrival<S: CatalogRead>(
+    pub(super) fn feed_arrival(
         &mut self,
-        draft: &mut Draft<'_, S>,
+        draft: &mut Draft<'_>,
         key: &ObjectKey,
         version: &VersionRow,
         event: FeedEvent,
@@ -283,7 +279,7 @@ impl Share {
 
     /// Fills in the time and the feed's running totals in `row`, and writes the row at the end of the feed. Returns its
     /// sequence number.
-    fn append<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, mut row: FeedRow) -> u64 {
+    fn append(&mut self, draft: &mut Draft<'_>, mut row: FeedRow) -> u64 {
         row.time = draft.now;
         row.migration = self.migration;
         row.config_version = self.row.config_version;

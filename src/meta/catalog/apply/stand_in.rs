@@ -13,13 +13,13 @@ use super::halt::Halt;
 use crate::format::{Release, STAND_IN_FORMAT};
 use crate::keys::{Table, shard_prefix};
 use crate::rows::VersionRow;
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Tag of the new field. `VersionRow` does not declare it, so it is an unknown field for all other code.
 const FIELD_TAG: u32 = 1_000;
 
 /// Adds the new field to a version, once the shard's format allows it.
-pub(super) fn add_field<S: CatalogRead>(draft: &Draft<'_, S>, version: &mut VersionRow) -> Result<(), ReadError> {
+pub(super) fn add_field(draft: &Draft<'_>, version: &mut VersionRow) -> Result<(), ReadError> {
     let release = draft.shard.release;
     if release != Release::Current && (draft.has_reached(STAND_IN_FORMAT)? || writes_early(release)) {
         let mut field = Writer::default();
@@ -30,7 +30,7 @@ pub(super) fn add_field<S: CatalogRead>(draft: &Draft<'_, S>, version: &mut Vers
 }
 
 /// Applies the new command, which writes the new row.
-pub(super) fn write_row<S: CatalogRead>(draft: &mut Draft<'_, S>) -> Result<(), Halt> {
+pub(super) fn write_row(draft: &mut Draft<'_>) -> Result<(), Halt> {
     draft.put(shard_prefix(Table::StandIn, draft.shard.shard).into(), &());
     Ok(())
 }

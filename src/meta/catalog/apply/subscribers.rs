@@ -11,10 +11,10 @@ use crate::command::{AddReader, AdvanceReader};
 use crate::limits::{DOCUMENT_BYTES_MAX, LANES, SUBSCRIBER_NAME_BYTES_MAX, SUBSCRIBERS_PER_KIND_MAX};
 use crate::reply::Refusal;
 use crate::rows::{Loss, ReaderId, ReaderRow, Subscriber, lane_of};
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 /// Adds a subscriber. An existing one keeps its cursors, and gets a new expiry.
-pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, mut share: Share, command: &AddReader) -> Result<(), Halt> {
+pub(super) fn add(draft: &mut Draft<'_>, mut share: Share, command: &AddReader) -> Result<(), Halt> {
     if command.name.len() > SUBSCRIBER_NAME_BYTES_MAX || command.last_rules.len() > DOCUMENT_BYTES_MAX {
         return refuse(Refusal::OutOfBounds);
     }
@@ -39,11 +39,7 @@ pub(super) fn add<S: CatalogRead>(draft: &mut Draft<'_, S>, mut share: Share, co
     share.store(draft)
 }
 
-fn create<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    share: &mut Share,
-    command: &AddReader,
-) -> Result<ReaderEdit, Halt> {
+fn create(draft: &mut Draft<'_>, share: &mut Share, command: &AddReader) -> Result<ReaderEdit, Halt> {
     remove_expired(draft, share)?;
     let (feed, kind) = (share.feed_state(), command.kind);
     if feed.subscribers.iter().filter(|other| other.kind == kind).count() >= SUBSCRIBERS_PER_KIND_MAX {
@@ -57,7 +53,7 @@ fn create<S: CatalogRead>(
 }
 
 /// Removes the subscribers that have expired. Returns whether there were any.
-pub(super) fn remove_expired<S: CatalogRead>(draft: &mut Draft<'_, S>, share: &mut Share) -> Result<bool, ReadError> {
+pub(super) fn remove_expired(draft: &mut Draft<'_>, share: &mut Share) -> Result<bool, ReadError> {
     let expired = share.feed_state().subscribers.iter().filter(|subscriber| subscriber.has_expired(draft.now));
     let expired: Vec<ReaderId> = expired.map(|subscriber| subscriber.id).collect();
     for id in &expired {

@@ -22,7 +22,7 @@ use crate::rows::{
     BodyPlace, FeedEvent, GarbageRow, HeadRow, HeadSummary, Holder, InlinePlace, PartBody, PartHolder, PartRow,
     RestoreState, TierPlace, UploadGarbage, UploadPlace, VersionRow,
 };
-use crate::state::{CatalogRead, ReadError};
+use crate::state::ReadError;
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -35,11 +35,7 @@ pub(super) struct PlaceEdit<'a> {
 
 impl<'a> PlaceEdit<'a> {
     /// Reads a version for a command that does not depend on the bucket's configuration.
-    pub(super) fn read<S: CatalogRead>(
-        draft: &Draft<'_, S>,
-        scope: &'a KeyScope,
-        order: VersionOrder,
-    ) -> Result<Self, Halt> {
+    pub(super) fn read(draft: &Draft<'_>, scope: &'a KeyScope, order: VersionOrder) -> Result<Self, Halt> {
         if !draft.shard.range.contains(scope.bucket, scope.key.as_bytes()) {
             return refuse(Refusal::WrongShard);
         }
@@ -53,12 +49,12 @@ impl<'a> PlaceEdit<'a> {
         self.version.body.tier().cloned().ok_or_else(|| Refusal::SourceChanged.into())
     }
 
-    fn tell_subscribers<S: CatalogRead>(&mut self, draft: &mut Draft<'_, S>, event: FeedEvent) {
+    fn tell_subscribers(&mut self, draft: &mut Draft<'_>, event: FeedEvent) {
         self.share.tell_subscribers(draft, &self.scope.key, &self.version, event);
     }
 
     /// Stores `place`. If its copy is complete, ends the recall or the restore that waits for it.
-    fn store_place<S: CatalogRead>(mut self, draft: &mut Draft<'_, S>, mut place: TierPlace) -> Result<(), Halt> {
+    fn store_place(mut self, draft: &mut Draft<'_>, mut place: TierPlace) -> Result<(), Halt> {
         if place.has_copy() && place.restore.as_ref().is_some_and(|restore| restore.ongoing) {
             self.tell_subscribers(draft, FeedEvent::RestoreCompleted);
         }
@@ -74,7 +70,7 @@ impl<'a> PlaceEdit<'a> {
         self.store(draft, BodyPlace::Tier(Box::new(place)))
     }
 
-    fn store<S: CatalogRead>(self, draft: &mut Draft<'_, S>, body: BodyPlace) -> Result<(), Halt> {
+    fn store(self, draft: &mut Draft<'_>, body: BodyPlace) -> Result<(), Halt> {
         let Self { scope, mut share, version } = self;
         store_moved(draft, &mut share, scope, &version, &VersionRow { body, ..version.clone() })?;
         share.store(draft)?;
@@ -83,8 +79,8 @@ impl<'a> PlaceEdit<'a> {
 }
 
 /// Writes a version whose bytes have moved, and updates the usage and the head.
-pub(super) fn store_moved<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn store_moved(
+    draft: &mut Draft<'_>,
     share: &mut Share,
     scope: &KeyScope,
     before: &VersionRow,
@@ -114,7 +110,7 @@ fn ongoing() -> RestoreState {
 }
 
 /// Asks for a temporary copy, or gives the existing copy a new date.
-pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RestoreVersion) -> Result<Restoring, Halt> {
+pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreVersion) -> Result<Restoring, Halt> {
     let share = Share::enter(draft, &command.scope)?;
     let mut edit = PlaceEdit { share, ..PlaceEdit::read(draft, &command.scope, command.order)? };
     let Some(place) = edit.version.body.tier().filter(|place| place.archive).cloned() else {
@@ -135,7 +131,7 @@ pub(super) fn restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Restor
 }
 
 /// Ends a restore that cannot succeed. Otherwise its client would wait for ever.
-pub(super) fn end_lost_restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &EndLostRestore) -> Result<(), Halt> {
+pub(super) fn end_lost_restore(draft: &mut Draft<'_>, command: &EndLostRestore) -> Result<(), Halt> {
     let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
     let place = edit.place()?;
     if place.restore.is_none() || place.has_copy() || !is_lost(draft, &place)? {
@@ -146,13 +142,13 @@ pub(super) fn end_lost_restore<S: CatalogRead>(draft: &mut Draft<'_, S>, command
 }
 
 /// Returns whether the object of `place` is marked as lost. No object is before format 3.
-fn is_lost<S: CatalogRead>(draft: &Draft<'_, S>, place: &TierPlace) -> Result<bool, Halt> {
+fn is_lost(draft: &Draft<'_>, place: &TierPlace) -> Result<bool, Halt> {
     Ok(tier_objects::find(draft, &place.object)?.is_some_and(|row| row.loss.is_some()))
 }
 
 /// Lets a readable version count as restored. The gateway decides which classes allow that.
-fn restore_in_place<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn restore_in_place(
+    draft: &mut Draft<'_>,
     mut edit: PlaceEdit<'_>,
     command: &RestoreVersion,
 ) -> Result<Restoring, Halt> {
@@ -172,14 +168,14 @@ fn restore_in_place<S: CatalogRead>(
 }
 
 /// Makes a version leave its tier as soon as its bytes are back.
-pub(super) fn recall<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &RecallVersion) -> Result<(), Halt> {
+pub(super) fn recall(draft: &mut Draft<'_>, command: &RecallVersion) -> Result<(), Halt> {
     let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
     let place = edit.place()?;
     edit.store_place(draft, TierPlace { recalled: true, ..place })
 }
 
 /// Adds the next part to the local copy.
-pub(super) fn copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CopyFromTier) -> Result<(), Halt> {
+pub(super) fn copy(draft: &mut Draft<'_>, command: &CopyFromTier) -> Result<(), Halt> {
     let edit = PlaceEdit::read(draft, &command.scope, command.order)?;
     let mut place = edit.place()?;
     let is_wanted = (place.recalled || place.restore.is_some()) && !place.has_copy();
@@ -199,12 +195,7 @@ pub(super) fn copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &CopyFromT
     edit.store_place(draft, place)
 }
 
-fn copy_part<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &CopyFromTier,
-    place: &UploadPlace,
-    home: &ObjectKey,
-) -> Result<(), Halt> {
+fn copy_part(draft: &mut Draft<'_>, command: &CopyFromTier, place: &UploadPlace, home: &ObjectKey) -> Result<(), Halt> {
     let scope = &command.scope;
     let Some(part) = place.parts.at(command.ordinal).filter(|part| part.length == stored_length(&command.body)) else {
         return refuse(Refusal::OutOfBounds);
@@ -230,7 +221,7 @@ fn copy_part<S: CatalogRead>(
 }
 
 /// Frees the local copy.
-pub(super) fn drop_copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DropTierCopy) -> Result<(), Halt> {
+pub(super) fn drop_copy(draft: &mut Draft<'_>, command: &DropTierCopy) -> Result<(), Halt> {
     let mut edit = PlaceEdit::read(draft, &command.scope, command.order)?;
     let place = edit.place()?;
     let has_ended =
@@ -247,11 +238,7 @@ pub(super) fn drop_copy<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Drop
 }
 
 /// Hands the bytes that a version has in this cluster to the garbage collector. The rows of its parts stay.
-pub(super) fn free_local_bytes<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    scope: &KeyScope,
-    version: &VersionRow,
-) -> Result<(), ReadError> {
+pub(super) fn free_local_bytes(draft: &mut Draft<'_>, scope: &KeyScope, version: &VersionRow) -> Result<(), ReadError> {
     let home = version.body.home(&scope.key);
     for place in version.body.runs() {
         runs::discard(draft, scope.bucket, home, place.run, &Holder::Version(version.order))?;

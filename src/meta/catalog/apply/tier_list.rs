@@ -10,9 +10,8 @@ use crate::keys::tiers_key;
 use crate::limits::{TIER_ROW_BYTES_MAX, TIER_STAMPS_MAX, TIERS_MAX};
 use crate::reply::Refusal;
 use crate::rows::{TierList, TierStamp, TierState};
-use crate::state::CatalogRead;
 
-pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutTier) -> Result<u64, Halt> {
+pub(super) fn put(draft: &mut Draft<'_>, command: &PutTier) -> Result<u64, Halt> {
     check_name(&[&command.tier.name])?;
     let mut list = next_list(draft, command.list_version)?;
     list.tiers.retain(|tier| tier.name != command.tier.name);
@@ -25,7 +24,7 @@ pub(super) fn put<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &PutTier) -
     Ok(list.version)
 }
 
-pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteTier) -> Result<(), Halt> {
+pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteTier) -> Result<(), Halt> {
     let mut list = next_list(draft, command.list_version)?;
     let Some(tier) = list.find(&command.name) else { return refuse(Refusal::NoSuchEntity) };
     if tier.state != TierState::Closed {
@@ -37,7 +36,7 @@ pub(super) fn delete<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &DeleteT
     Ok(())
 }
 
-pub(super) fn note_scrub<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteTierScrub) -> Result<(), Halt> {
+pub(super) fn note_scrub(draft: &mut Draft<'_>, command: &NoteTierScrub) -> Result<(), Halt> {
     let mut list: TierList = draft.get(&tiers_key())?.unwrap_or_default();
     if list.find(&command.scrub.tier).is_none() {
         return refuse(Refusal::NoSuchEntity);
@@ -51,7 +50,7 @@ pub(super) fn note_scrub<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Not
     Ok(())
 }
 
-pub(super) fn stamp<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &StampTier) -> Result<(), Halt> {
+pub(super) fn stamp(draft: &mut Draft<'_>, command: &StampTier) -> Result<(), Halt> {
     let mut list: TierList = draft.get(&tiers_key())?.unwrap_or_default();
     if list.find(&command.name).is_none() {
         return refuse(Refusal::NoSuchEntity);
@@ -71,7 +70,7 @@ pub(super) fn stamp<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &StampTie
 }
 
 /// Returns the list with its next version. Refuses unless its present version is `expected`.
-fn next_list<S: CatalogRead>(draft: &Draft<'_, S>, expected: u64) -> Result<TierList, Halt> {
+fn next_list(draft: &Draft<'_>, expected: u64) -> Result<TierList, Halt> {
     let list: TierList = draft.get(&tiers_key())?.unwrap_or_default();
     if list.version != expected {
         return refuse(Refusal::VersionDiffers(list.version));

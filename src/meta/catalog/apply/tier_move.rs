@@ -14,10 +14,9 @@ use crate::format::TIER_OWNER_FORMAT;
 use crate::format::TIER_SCRUB_FORMAT;
 use crate::reply::{ActionOutcome, Refusal};
 use crate::rows::{BodyPlace, TierObjectRow, TierObjectState, TierPlace, VersionRow};
-use crate::state::CatalogRead;
 
 /// Notes the intent. The decision is checked here too, which saves an upload that the switch would refuse.
-pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginTierMove) -> Result<(), Halt> {
+pub(super) fn begin(draft: &mut Draft<'_>, command: &BeginTierMove) -> Result<(), Halt> {
     let scope = &command.decision.scope;
     let share = Share::enter(draft, scope)?;
     let version = decision::require(draft, &share, &command.decision)?;
@@ -37,7 +36,7 @@ pub(super) fn begin<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &BeginTie
     Ok(tier_objects::replace(draft, &command.object, Some(row))?)
 }
 
-pub(super) fn switch<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SwitchToTier) -> Result<(), Halt> {
+pub(super) fn switch(draft: &mut Draft<'_>, command: &SwitchToTier) -> Result<(), Halt> {
     let scope = &command.decision.scope;
     let share = Share::enter(draft, scope)?;
     let version = decision::require(draft, &share, &command.decision)?;
@@ -51,7 +50,7 @@ pub(super) fn switch<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &SwitchT
     use_object(draft, share, scope, version, &command.switch, None)
 }
 
-pub(super) fn adopt<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdoptTierObject) -> Result<(), Halt> {
+pub(super) fn adopt(draft: &mut Draft<'_>, command: &AdoptTierObject) -> Result<(), Halt> {
     let PlaceEdit { share, version, .. } = PlaceEdit::read(draft, &command.scope, command.order)?;
     match tier_objects::find(draft, &command.switch.object)?.map(|row| row.state) {
         None | Some(TierObjectState::Intent | TierObjectState::Kept) => {
@@ -64,8 +63,8 @@ pub(super) fn adopt<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdoptTie
     }
 }
 
-fn use_object<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+fn use_object(
+    draft: &mut Draft<'_>,
     mut share: Share,
     scope: &KeyScope,
     version: VersionRow,

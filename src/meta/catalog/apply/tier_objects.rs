@@ -14,10 +14,10 @@ use crate::keys::{tier_object_key, tier_queue_key};
 use crate::limits::TIER_KEY_NAME_BYTES_MAX;
 use crate::reply::Refusal;
 use crate::rows::{TierCounts, TierLoss, TierObject, TierObjectRow, TierObjectState, TierPlace};
-use crate::state::{CatalogRead, ReadError, contradiction};
+use crate::state::{ReadError, contradiction};
 
 /// Takes one step with an object that no version uses.
-pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &AdvanceTierObject) -> Result<(), Halt> {
+pub(super) fn advance(draft: &mut Draft<'_>, command: &AdvanceTierObject) -> Result<(), Halt> {
     use TierObjectState::{Deletable, Intent, Kept};
     let before = find(draft, &command.object)?;
     let age = before.as_ref().map_or(0, |row| draft.trusted_now.0.saturating_sub(row.time.0));
@@ -36,7 +36,7 @@ pub(super) fn advance<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Advanc
 }
 
 /// Sets or removes the mark of a loss. An object that no version uses gets no mark.
-pub(super) fn note_loss<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &NoteTierLoss) -> Result<(), Halt> {
+pub(super) fn note_loss(draft: &mut Draft<'_>, command: &NoteTierLoss) -> Result<(), Halt> {
     let Some(row) = find(draft, &command.object)?.filter(|row| row.state.is_used()) else {
         return refuse(Refusal::SourceChanged);
     };
@@ -49,7 +49,7 @@ pub(super) fn note_loss<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &Note
 }
 
 /// Reads the row of an object that a command names.
-pub(super) fn find<S: CatalogRead>(draft: &Draft<'_, S>, object: &TierObject) -> Result<Option<TierObjectRow>, Halt> {
+pub(super) fn find(draft: &Draft<'_>, object: &TierObject) -> Result<Option<TierObjectRow>, Halt> {
     if !(1..=TIER_KEY_NAME_BYTES_MAX).contains(&object.tier.len()) || object.tier.contains('\0') {
         return refuse(Refusal::OutOfBounds);
     }
@@ -57,8 +57,8 @@ pub(super) fn find<S: CatalogRead>(draft: &Draft<'_, S>, object: &TierObject) ->
 }
 
 /// Records that a version uses the object of `place`, and queues the work that the version waits for.
-pub(super) fn mark_used<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn mark_used(
+    draft: &mut Draft<'_>,
     place: &TierPlace,
     bucket: BucketId,
     key: &ObjectKey,
@@ -69,8 +69,8 @@ pub(super) fn mark_used<S: CatalogRead>(
 }
 
 /// Returns the row that [`mark_used`] writes.
-pub(super) fn used_row<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+pub(super) fn used_row(
+    draft: &Draft<'_>,
     place: &TierPlace,
     bucket: BucketId,
     key: &ObjectKey,
@@ -89,7 +89,7 @@ pub(super) fn used_row<S: CatalogRead>(
 }
 
 /// Records that the version of an object has been removed, or has other bytes from now on.
-pub(super) fn mark_unused<S: CatalogRead>(draft: &mut Draft<'_, S>, object: &TierObject) -> Result<(), ReadError> {
+pub(super) fn mark_unused(draft: &mut Draft<'_>, object: &TierObject) -> Result<(), ReadError> {
     let before = draft.get::<TierObjectRow>(&tier_object_key(draft.shard.shard, &object.tier, object.id))?;
     let upload = before.and_then(|row| row.upload);
     let row = TierObjectRow {
@@ -103,8 +103,8 @@ pub(super) fn mark_unused<S: CatalogRead>(draft: &mut Draft<'_, S>, object: &Tie
 }
 
 /// Writes or removes the row of an object. A command may call this only once for each object.
-pub(super) fn replace<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
+pub(super) fn replace(
+    draft: &mut Draft<'_>,
     object: &TierObject,
     after: Option<TierObjectRow>,
 ) -> Result<(), ReadError> {

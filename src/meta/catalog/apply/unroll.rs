@@ -16,11 +16,11 @@ use crate::rows::{
     ArrivingUploadRow, BucketGarbage, GarbageId, GarbageRow, NumberSet, PartBody, PartHolder, PartRow, UploadGarbage,
     UploadRow,
 };
-use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
+use crate::state::{ReadError, contradiction, decode_row};
 use cairn_types::{ObjectKey, UploadId};
 
 /// Processes some parts or uploads of a garbage row. The last step removes the row.
-pub(super) fn step<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UnrollGarbage) -> Result<Stepped, Halt> {
+pub(super) fn step(draft: &mut Draft<'_>, command: &UnrollGarbage) -> Result<Stepped, Halt> {
     let more = match draft.get(&garbage_key(draft.shard.shard, command.row))? {
         Some(GarbageRow::Upload(row)) => unroll_upload(draft, command.row, row)?,
         Some(GarbageRow::Bucket(row)) => unroll_bucket(draft, command.row, row)?,
@@ -31,11 +31,7 @@ pub(super) fn step<S: CatalogRead>(draft: &mut Draft<'_, S>, command: &UnrollGar
 
 /// Removes the next batch of unused parts, and puts their runs on the garbage table. The parts in `row.named` belong to
 /// a version and are kept. Returns whether another step is needed.
-fn unroll_upload<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    id: GarbageId,
-    mut row: UploadGarbage,
-) -> Result<bool, ReadError> {
+fn unroll_upload(draft: &mut Draft<'_>, id: GarbageId, mut row: UploadGarbage) -> Result<bool, ReadError> {
     let scope = KeyScope { bucket: row.bucket, key: row.key.clone(), ..KeyScope::default() };
     let end = prefix_range(parts_prefix(row.bucket, &row.key, row.upload)).end;
     let start = part_key(row.bucket, &row.key, row.upload, row.done.saturating_add(1));
@@ -67,11 +63,7 @@ fn unroll_upload<S: CatalogRead>(
 
 /// Removes the next batch of a bucket's uploads, and puts their parts on the garbage table.
 /// Returns whether another step is needed.
-fn unroll_bucket<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    id: GarbageId,
-    mut row: BucketGarbage,
-) -> Result<bool, ReadError> {
+fn unroll_bucket(draft: &mut Draft<'_>, id: GarbageId, mut row: BucketGarbage) -> Result<bool, ReadError> {
     let table = if row.arriving { Table::ArrivingUpload } else { Table::Upload };
     let range = object_range(table, &uploads_of(draft, &row));
     let start = if row.done.is_empty() { range.start } else { after(&row.done) };
@@ -88,7 +80,7 @@ fn unroll_bucket<S: CatalogRead>(
 }
 
 /// Writes the progress into the garbage row, or removes the row if nothing is left. Returns `more`.
-fn step_or_end<S: CatalogRead>(draft: &mut Draft<'_, S>, id: GarbageId, row: &GarbageRow, more: bool) -> bool {
+fn step_or_end(draft: &mut Draft<'_>, id: GarbageId, row: &GarbageRow, more: bool) -> bool {
     let key = garbage_key(draft.shard.shard, id);
     match more {
         true => draft.put(key, row),
@@ -127,7 +119,7 @@ fn parsed(key: &Bytes) -> Result<ObjectRowKey<'_>, ReadError> {
 }
 
 /// Returns the range of the bucket's keys that lie in this shard.
-fn uploads_of<S: CatalogRead>(draft: &Draft<'_, S>, row: &BucketGarbage) -> KeyRange {
+fn uploads_of(draft: &Draft<'_>, row: &BucketGarbage) -> KeyRange {
     draft.shard.range.clone().within(row.bucket)
 }
 

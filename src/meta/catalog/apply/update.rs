@@ -25,13 +25,9 @@ use crate::keys::version_key;
 use crate::limits::VERSION_CHANGES_MAX;
 use crate::reply::{Published, Refusal};
 use crate::rows::{Encryption, FeedEvent, ObjectLock, VersionRow};
-use crate::state::CatalogRead;
 
 /// Changes a version in place.
-pub(super) fn update_version<S: CatalogRead>(
-    draft: &mut Draft<'_, S>,
-    command: &UpdateVersion,
-) -> Result<Published, Halt> {
+pub(super) fn update_version(draft: &mut Draft<'_>, command: &UpdateVersion) -> Result<Published, Halt> {
     let scope = &command.scope;
     let mut share = Share::enter(draft, scope)?;
     if command.changes.len() > VERSION_CHANGES_MAX {
@@ -61,7 +57,7 @@ pub(super) fn update_version<S: CatalogRead>(
     Ok(version_name(&version))
 }
 
-fn find<S: CatalogRead>(draft: &Draft<'_, S>, command: &UpdateVersion) -> Result<VersionRow, Halt> {
+fn find(draft: &Draft<'_>, command: &UpdateVersion) -> Result<VersionRow, Halt> {
     let scope = &command.scope;
     let key = |order| version_key(scope.bucket, &scope.key, order);
     let head = || find_head(draft.state, scope.bucket, &scope.key);
@@ -84,8 +80,8 @@ fn find<S: CatalogRead>(draft: &Draft<'_, S>, command: &UpdateVersion) -> Result
     }
 }
 
-fn apply<S: CatalogRead>(
-    draft: &Draft<'_, S>,
+fn apply(
+    draft: &Draft<'_>,
     command: &UpdateVersion,
     version: &mut VersionRow,
     change: &VersionChange,
@@ -116,7 +112,7 @@ fn apply<S: CatalogRead>(
 
 /// Returns the stamp for a change that is made now. It is later than the version's other stamps, even if those come
 /// from a region whose clock is ahead.
-pub(super) fn next_stamp<S: CatalogRead>(draft: &Draft<'_, S>, version: &VersionRow) -> VersionOrder {
+pub(super) fn next_stamp(draft: &Draft<'_>, version: &VersionRow) -> VersionOrder {
     let after = version.stamps.as_ref().map_or(0, |stamps| stamps.newest().time.saturating_add(1));
     VersionOrder { time: draft.now.0.max(after), region: draft.shard.region, index: draft.index.0 }
 }

@@ -11,17 +11,17 @@ use super::write::Write;
 
 /// A view of the rows with pending changes on top. It allows several commands to be written in one batch: apply a
 /// command, [`Overlay::push`] its writes, apply the next command.
-pub struct Overlay<S> {
-    below: S,
+pub struct Overlay<'a> {
+    below: &'a dyn CatalogRead,
     /// Changed rows; `None` is a deleted row.
     pending: BTreeMap<Bytes, Option<Bytes>>,
     /// Deleted ranges. A row written to such a range after the deletion is in `pending`, which takes precedence.
     removed: Vec<Range<Bytes>>,
 }
 
-impl<S: CatalogRead> Overlay<S> {
+impl<'a> Overlay<'a> {
     /// Creates a view without pending changes.
-    pub fn new(below: S) -> Self {
+    pub fn new(below: &'a dyn CatalogRead) -> Self {
         Self { below, pending: BTreeMap::new(), removed: Vec::new() }
     }
 
@@ -47,17 +47,17 @@ impl<S: CatalogRead> Overlay<S> {
         self.removed.iter().any(|range| *range.start <= *key && *key < *range.end)
     }
 
-    fn pending<'a>(
-        &'a self,
+    fn pending<'s>(
+        &'s self,
         range: &Range<&[u8]>,
-    ) -> impl DoubleEndedIterator<Item = (&'a Bytes, &'a Option<Bytes>)> + use<'a, S> {
+    ) -> impl DoubleEndedIterator<Item = (&'s Bytes, &'s Option<Bytes>)> + use<'s> {
         let (start, end) = (Bytes::copy_from_slice(range.start), Bytes::copy_from_slice(range.end));
         let end = end.max(start.clone());
         self.pending.range(start..end)
     }
 }
 
-impl<S: CatalogRead> CatalogRead for Overlay<S> {
+impl CatalogRead for Overlay<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
         match self.pending.get(key) {
             Some(value) => Ok(value.clone()),

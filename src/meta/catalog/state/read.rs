@@ -66,6 +66,8 @@ pub type Rows<'a> = Box<dyn RowScan + 'a>;
 ///
 /// An implementation that must not block returns [`ReadError::NotCached`] for a row that is only on disk. Commands and
 /// queries then fail with this error at once, and the caller repeats them on a thread that may block.
+///
+/// Take it as `&dyn CatalogRead`. A generic reader would compile all commands and queries again in each calling crate.
 pub trait CatalogRead {
     /// Reads the value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, ReadError>;
@@ -75,22 +77,8 @@ pub trait CatalogRead {
     fn scan_back<'a>(&'a self, range: Range<&[u8]>) -> Rows<'a>;
 }
 
-impl<S: CatalogRead + ?Sized> CatalogRead for &S {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
-        (**self).get(key)
-    }
-
-    fn scan<'a>(&'a self, range: Range<&[u8]>) -> Rows<'a> {
-        (**self).scan(range)
-    }
-
-    fn scan_back<'a>(&'a self, range: Range<&[u8]>) -> Rows<'a> {
-        (**self).scan_back(range)
-    }
-}
-
 /// Reads and decodes the row under `key`.
-pub fn read_row<R: Row>(state: &(impl CatalogRead + ?Sized), key: &Bytes) -> Result<Option<R>, ReadError> {
+pub fn read_row<R: Row>(state: &dyn CatalogRead, key: &Bytes) -> Result<Option<R>, ReadError> {
     state.get(key)?.map(|value| decode_row(key, value)).transpose()
 }
 
@@ -100,7 +88,7 @@ pub(crate) fn decode_row<R: Row>(key: &Bytes, value: Bytes) -> Result<R, ReadErr
 }
 
 /// Reads a row that must exist, because another row refers to it.
-pub(crate) fn required_row<R: Row>(state: &(impl CatalogRead + ?Sized), key: &Bytes) -> Result<R, ReadError> {
+pub(crate) fn required_row<R: Row>(state: &dyn CatalogRead, key: &Bytes) -> Result<R, ReadError> {
     read_row(state, key)?.ok_or_else(|| ReadError::Contradiction {
         key: key.clone(),
         what: "another row refers to this row, but it does not exist",

@@ -92,7 +92,7 @@ impl ShardState {
 
 /// Runs the steps in order. Stops early at a step whose rows cannot be read, and returns the error too.
 fn run(
-    below: &impl CatalogRead,
+    below: &dyn CatalogRead,
     parts: &StateParts,
     steps: &[Step],
     progress: Progress,
@@ -128,7 +128,7 @@ fn run(
 /// Applies one command. `context` caches the shard's properties, such as its key range. A command that can change them
 /// clears this cache.
 fn apply_in(
-    rows: &impl CatalogRead,
+    rows: &dyn CatalogRead,
     parts: &StateParts,
     context: &mut Option<ShardContext>,
     index: LogIndex,

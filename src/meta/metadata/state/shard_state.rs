@@ -36,7 +36,7 @@ pub(crate) struct StateParts {
 
 impl StateParts {
     /// Returns the properties of the shard, as of `view`.
-    pub(crate) fn context(&self, view: &impl CatalogRead) -> Result<ShardContext, ReadError> {
+    pub(crate) fn context(&self, view: &dyn CatalogRead) -> Result<ShardContext, ReadError> {
         context_of(view, self.shard, self.release)
     }
 }
@@ -226,7 +226,7 @@ impl ShardState {
 }
 
 /// Answers a query. The range of object keys that the shard owns is read from the same `view` as the other rows.
-fn answer_from(view: &impl CatalogRead, parts: &StateParts, query: &Query) -> Result<Answer, ReadError> {
+fn answer_from(view: &dyn CatalogRead, parts: &StateParts, query: &Query) -> Result<Answer, ReadError> {
     cairn_catalog::answer::answer(view, &parts.context(view)?, query)
 }
 
