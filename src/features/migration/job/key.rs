@@ -85,21 +85,16 @@ impl KeyWork {
     pub(super) async fn run(mut self) -> Result<(), Halt> {
         let turn = Arc::clone(&self.turn);
         let mut attempts = Attempts::default();
-        let mut bookmark = None;
         while let Err(error) = self.attempt().await {
-            // The attempts count anew while a comparison advances within the key.
             let reached = turn.verifier.as_ref().map(|verifier| verifier.bookmark(&self.sides.key));
-            if reached != bookmark && error != ImportError::Changed {
-                bookmark = reached;
-                attempts.forgive_faults();
-            }
+            attempts.note_bookmark(reached, &error);
             let mut cause = attempts.cause(&error, !self.is_outdated);
             if cause.is_shown() {
                 let problem = format!("{error} (at the key '{}')", shown(&self.sides.key));
                 turn.failing.lock().insert(self.sides.key.clone(), problem);
             }
-            if cause == Cause::OutageOrKey && turn.witness.source_works(&turn, &self.sides.entries).await {
-                cause = Cause::KeyAtSource;
+            if cause == Cause::OutageOrKey {
+                cause = Cause::by_witness(turn.witness.source_works(&turn, &self.sides.entries).await);
             }
             match attempts.count(cause, turn.is_closing()) {
                 Retry::After(pause) => turn.clock().sleep(pause).await,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use cairn_imports::ImportError;
 use cairn_imports::progress::{Disposal, PassState, Stage};
 
@@ -91,9 +92,16 @@ pub(super) enum Retry {
 pub(super) struct Attempts {
     outages: u32,
     faults: u32,
+    /// The position within the key that the comparison had reached when the faults began to count.
+    bookmark: Option<Bytes>,
 }
 
 impl Cause {
+    /// Settles [`Self::OutageOrKey`]. `source_works` says whether the source has just served another object.
+    pub(super) fn by_witness(source_works: bool) -> Self {
+        if source_works { Self::KeyAtSource } else { Self::OutageOrKey }
+    }
+
     /// Returns whether the operator should see the failure while it lasts.
     pub(super) fn is_shown(self) -> bool {
         matches!(self, Self::Outage | Self::OutageOrKey | Self::KeyAtSource)
@@ -130,9 +138,13 @@ impl Attempts {
         }
     }
 
-    /// Gives the key all its attempts again.
-    pub(super) fn forgive_faults(&mut self) {
-        self.faults = 0;
+    /// Gives the key all its attempts again if a comparison has advanced within the key, unless the key has changed.
+    /// `reached` is `None` in a stage that compares nothing.
+    pub(super) fn note_bookmark(&mut self, reached: Option<Bytes>, error: &ImportError) {
+        if reached != self.bookmark && *error != ImportError::Changed {
+            self.bookmark = reached;
+            self.faults = 0;
+        }
     }
 
     pub(super) fn had_outage(&self) -> bool {
@@ -222,6 +234,44 @@ mod tests {
         assert_eq!(attempts.cause(&error, true), Cause::KeyAtSource);
         attempts.count(Cause::KeyAtSource, false);
         assert_eq!(attempts.cause(&error, true), Cause::OutageOrKey);
+    }
+
+    #[test]
+    fn an_error_of_the_source_sets_a_key_aside_only_if_the_source_serves_another_object() {
+        let last_retry = |source_works, is_turn_closing| {
+            let mut attempts = Attempts { faults: KEY_ATTEMPTS_MAX - 1, ..Attempts::default() };
+            attempts.count(Cause::by_witness(source_works), is_turn_closing)
+        };
+        assert_eq!(last_retry(true, false), Retry::SetAside);
+        assert!(matches!(last_retry(false, false), Retry::After(_)));
+        assert_eq!(last_retry(false, true), Retry::MakeWay);
+    }
+
+    #[test]
+    fn the_attempts_count_anew_only_if_the_comparison_of_an_unchanged_key_advances() {
+        let is_set_aside = |before: Option<&'static str>, reached: Option<&'static str>, error: &ImportError| {
+            let mut attempts = Attempts { outages: 0, faults: KEY_ATTEMPTS_MAX - 1, bookmark: before.map(Into::into) };
+            attempts.note_bookmark(reached.map(Into::into), error);
+            attempts.count(Cause::Key, false) == Retry::SetAside
+        };
+        let cut = ImportError::TryAgain("cut".into());
+        assert!(!is_set_aside(Some("1 MiB"), Some("2 MiB"), &cut));
+        assert!(is_set_aside(Some("1 MiB"), Some("1 MiB"), &cut));
+        assert!(is_set_aside(Some("1 MiB"), Some("2 MiB"), &ImportError::Changed));
+        assert!(is_set_aside(None, None, &cut));
+    }
+
+    #[test]
+    fn a_comparison_that_sticks_at_one_bookmark_runs_out_of_attempts() {
+        let mut attempts = Attempts::default();
+        let mut fail = || {
+            attempts.note_bookmark(Some("1 MiB".into()), &ImportError::TryAgain("cut".into()));
+            attempts.count(Cause::Key, false)
+        };
+        for _ in 1..KEY_ATTEMPTS_MAX {
+            assert!(matches!(fail(), Retry::After(_)));
+        }
+        assert_eq!(fail(), Retry::SetAside);
     }
 
     #[test]

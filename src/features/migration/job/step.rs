@@ -6,8 +6,33 @@ use cairn_imports::progress::{Holder, PassKind, PassState, Stage};
 use cairn_model::buckets::{Migration, Phase};
 use cairn_types::UnixMillis;
 
+use super::source_check::is_check_due;
 use crate::limits::START_GRACE;
 use crate::progress::Progress;
+
+/// The course of a step, chosen before the worker opens the source.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Course {
+    /// A restored migration keeps its phase, and leaves the source alone, until the operator resumes or cancels it.
+    StaySuspended,
+    FollowPhase(PhaseWork),
+    Rest,
+    /// Open the source, and do the work that [`pass_work`] chooses.
+    JoinPass,
+}
+
+/// Chooses the first course that applies. For example, a paused migration still completes its start.
+pub(super) fn course(migration: &Migration, progress: &Progress, now: UnixMillis) -> Course {
+    if migration.is_suspended() {
+        Course::StaySuspended
+    } else if let Some(work) = phase_work(migration, &progress.control.pass, now) {
+        Course::FollowPhase(work)
+    } else if rest(migration, progress, now).is_some() {
+        Course::Rest
+    } else {
+        Course::JoinPass
+    }
+}
 
 /// The work that brings the phase in the bucket's document into line with the progress.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,7 +46,7 @@ pub(super) enum PhaseWork {
 }
 
 /// Returns `None` if the phase agrees with the pass.
-pub(super) fn phase_work(migration: &Migration, pass: &PassState, now: UnixMillis) -> Option<PhaseWork> {
+fn phase_work(migration: &Migration, pass: &PassState, now: UnixMillis) -> Option<PhaseWork> {
     let age = Duration::from_millis(now.0.abs_diff(migration.started.0));
     match (migration.phase, pass.stage) {
         (Phase::Detaching, _) | (_, Stage::Detaching) | (Phase::Auditing, Stage::Idle) => Some(PhaseWork::Detach),
@@ -35,7 +60,7 @@ pub(super) fn phase_work(migration: &Migration, pass: &PassState, now: UnixMilli
 
 /// The reason why no worker calls the source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Rest {
+enum Rest {
     Paused,
     /// The migration waits for the operator.
     Stopped,
@@ -43,7 +68,7 @@ pub(super) enum Rest {
 }
 
 /// Returns `None` if a pass runs or is due. A `verify` runs in a paused migration too, because it changes nothing.
-pub(super) fn rest(migration: &Migration, progress: &Progress, now: UnixMillis) -> Option<Rest> {
+fn rest(migration: &Migration, progress: &Progress, now: UnixMillis) -> Option<Rest> {
     let pass = &progress.control.pass;
     let is_idle = pass.stage == Stage::Idle;
     if migration.paused && (is_idle || pass.kind != PassKind::Verify) {
@@ -54,6 +79,30 @@ pub(super) fn rest(migration: &Migration, progress: &Progress, now: UnixMillis) 
         Some(Rest::BetweenPasses)
     } else {
         None
+    }
+}
+
+/// The step of a worker that has opened the source.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum PassWork {
+    AwaitOthers,
+    /// Wait for one of the remote's turns.
+    TakeTurn,
+    /// Check who answers at the source's address, and then do the duty.
+    CheckSourceBefore(Duty),
+    Do(Duty),
+}
+
+/// Chooses the step within a pass. `checked_pass` is the pass of the worker's last check of the source.
+pub(super) fn pass_work(progress: &Progress, me: Holder, has_turn: bool, checked_pass: u64) -> PassWork {
+    let control = &progress.control;
+    match duty(progress, me) {
+        None => PassWork::AwaitOthers,
+        Some(_) if !has_turn => PassWork::TakeTurn,
+        Some(duty) if control.leader == me && is_check_due(control, duty, checked_pass) => {
+            PassWork::CheckSourceBefore(duty)
+        }
+        Some(duty) => PassWork::Do(duty),
     }
 }
 
@@ -69,7 +118,7 @@ pub(super) enum Duty {
 }
 
 /// Returns `None` while other replicators hold all the work.
-pub(super) fn duty(progress: &Progress, me: Holder) -> Option<Duty> {
+fn duty(progress: &Progress, me: Holder) -> Option<Duty> {
     let control = &progress.control;
     let stage = control.pass.stage;
     let leads = control.leader == me;
@@ -92,7 +141,7 @@ mod tests {
     use cairn_model::buckets::{Migration, Phase};
     use cairn_types::UnixMillis;
 
-    use super::{Duty, PhaseWork, Rest, duty, phase_work, rest};
+    use super::{Course, Duty, PassWork, PhaseWork, Rest, course, duty, pass_work, phase_work, rest};
     use crate::limits::START_GRACE;
     use crate::progress::Progress;
 
@@ -115,6 +164,28 @@ mod tests {
         progress.control.leader = LEADER;
         progress.control.division.is_complete = true;
         progress
+    }
+
+    #[test]
+    fn a_suspended_migration_neither_detaches_nor_verifies() {
+        let suspended = Migration { paused: true, restored: true, ..in_phase(Phase::Running) };
+        for stage in [Stage::Detaching, Stage::Verifying] {
+            assert_eq!(course(&suspended, &progress(PassKind::Verify, stage), NOW), Course::StaySuspended);
+        }
+    }
+
+    #[test]
+    fn a_paused_migration_follows_its_phase_before_it_rests() {
+        let paused = Migration { paused: true, ..in_phase(Phase::Finishing) };
+        let at = |stage| course(&paused, &progress(PassKind::Finish, stage), NOW);
+        assert_eq!(at(Stage::Detaching), Course::FollowPhase(PhaseWork::Detach));
+        assert_eq!(at(Stage::Copying), Course::Rest);
+    }
+
+    #[test]
+    fn a_running_migration_joins_its_pass() {
+        let copying = progress(PassKind::Copy, Stage::Copying);
+        assert_eq!(course(&in_phase(Phase::Running), &copying, NOW), Course::JoinPass);
     }
 
     #[test]
@@ -168,6 +239,24 @@ mod tests {
         assert_eq!(rest(&running, &idle, idle.control.next_pass), None);
         idle.control.is_pass_requested = true;
         assert_eq!(rest(&running, &idle, NOW), None);
+    }
+
+    #[test]
+    fn only_a_worker_with_a_duty_takes_a_turn() {
+        let preparing = progress(PassKind::Copy, Stage::Preparing);
+        assert_eq!(pass_work(&preparing, LEADER, false, 0), PassWork::TakeTurn);
+        assert_eq!(pass_work(&preparing, OTHER, false, 0), PassWork::AwaitOthers);
+        assert_eq!(pass_work(&preparing, OTHER, true, 0), PassWork::AwaitOthers);
+    }
+
+    #[test]
+    fn only_the_leader_checks_the_source_of_a_new_pass_and_only_in_its_turn() {
+        let mut copying = progress(PassKind::Copy, Stage::Copying);
+        copying.control.pass.id = 7;
+        assert_eq!(pass_work(&copying, LEADER, false, 6), PassWork::TakeTurn);
+        assert_eq!(pass_work(&copying, LEADER, true, 6), PassWork::CheckSourceBefore(Duty::Walk));
+        assert_eq!(pass_work(&copying, LEADER, true, 7), PassWork::Do(Duty::Walk));
+        assert_eq!(pass_work(&copying, OTHER, true, 6), PassWork::Do(Duty::Walk));
     }
 
     #[test]

@@ -16,8 +16,8 @@ use cairn_types::BucketId;
 use cairn_types::record::{FieldError, Record};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::source_check::{awaits_source, is_check_due};
-use super::step::{self, Duty, PhaseWork};
+use super::source_check::awaits_source;
+use super::step::{self, Course, Duty, PassWork, PhaseWork};
 use super::turn::Turn;
 use super::{Crew, Halt, retry_pause};
 use crate::ProofError;
@@ -119,33 +119,36 @@ impl Worker {
 
     #[boxed]
     async fn step(&mut self, view: &MigrationView) -> Result<Next, Halt> {
-        let MigrationView { crew, attached } = view;
         let progress = view.look().await?;
-        if attached.migration.is_suspended() {
-            return Ok(Next::After(LOOK_PAUSE));
+        match step::course(&view.attached.migration, &progress, view.crew.clock().wall()) {
+            Course::StaySuspended => Ok(Next::After(LOOK_PAUSE)),
+            Course::FollowPhase(work) => view.follow_phase(work).await,
+            Course::Rest => self.rest(view, &progress).await,
+            Course::JoinPass => self.join_pass(view, progress).await,
         }
-        let now = crew.clock().wall();
-        if let Some(work) = step::phase_work(&attached.migration, &progress.control.pass, now) {
-            return view.follow_phase(work).await;
-        }
-        if step::rest(&attached.migration, &progress, now).is_some() {
-            return self.rest(view, &progress).await;
-        }
+    }
+
+    async fn join_pass(&mut self, view: &MigrationView, progress: Progress) -> Result<Next, Halt> {
+        let MigrationView { crew, attached } = view;
         if !view.may_work().await? {
             return Ok(Next::After(LOOK_PAUSE));
         }
         let Some(source) = self.open_source(view).await? else { return Ok(Next::After(LOOK_PAUSE)) };
-        let Some(duty) = step::duty(&progress, crew.me) else { return Ok(Next::After(BUSY_LOOK_PAUSE)) };
-        if self.turn.is_none() {
-            self.turn = Some(crew.turns_of(&attached.migration.source).take().await);
-            // The list of buckets can be half a second old, and no call to the source should follow a pause.
-            return Ok(Next::AfterReload);
-        }
         let pass = progress.control.pass.clone();
-        if progress.control.leader == crew.me && is_check_due(&progress.control, duty, self.checked_pass) {
-            view.check_source(&pass).await?;
-            self.checked_pass = pass.id;
-        }
+        let duty = match step::pass_work(&progress, crew.me, self.turn.is_some(), self.checked_pass) {
+            PassWork::AwaitOthers => return Ok(Next::After(BUSY_LOOK_PAUSE)),
+            PassWork::TakeTurn => {
+                self.turn = Some(crew.turns_of(&attached.migration.source).take().await);
+                // The list of buckets can be half a second old, and no call to the source should follow a pause.
+                return Ok(Next::AfterReload);
+            }
+            PassWork::CheckSourceBefore(duty) => {
+                view.check_source(&pass).await?;
+                self.checked_pass = pass.id;
+                duty
+            }
+            PassWork::Do(duty) => duty,
+        };
         match duty {
             Duty::TakeLead => view.take_lead().await?,
             Duty::Walk => {
