@@ -9,6 +9,7 @@ use cairn_catalog::format::METADATA_COPIES_FORMAT;
 use cairn_types::{NodeId, ShardId};
 use proptest::collection::vec;
 use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
+use proptest::test_runner::TestCaseResult;
 
 use super::plan::{Host, Member, ShardView, Step, Survey, VoterLack, lacking_voters, next_steps};
 use super::shape::{MetadataCopies, ShapeFacts, ShardShape, places_in_zones, wanted_shape};
@@ -499,12 +500,23 @@ proptest! {
         if is_removed && nodes >= 5 {
             survey.hosts.remove(&NodeId(3));
         }
-        settle(&mut survey);
-        let members = survey.shards.iter().flat_map(|shard| shard.members.keys().copied());
-        prop_assert!(unevenness(&survey, members) <= 1, "{survey:?}");
-        let leaders = survey.shards.iter().filter_map(|shard| shard.leader);
-        prop_assert!(unevenness(&survey, leaders) <= 2, "{survey:?}");
-        prop_assert!(survey.shards.iter().all(|shard| shard.members.len() == 3));
-        prop_assert!(lacking_voters(&survey).is_empty());
+        check_even_spread(survey)?;
     }
+}
+
+#[test]
+fn seven_shards_spread_evenly_from_three_nodes_to_five() -> TestCaseResult {
+    let first: &[u64] = &[1, 2, 3];
+    check_even_spread(survey(5, &[first; 7]))
+}
+
+fn check_even_spread(mut survey: Survey) -> TestCaseResult {
+    settle(&mut survey);
+    let members = survey.shards.iter().flat_map(|shard| shard.members.keys().copied());
+    prop_assert!(unevenness(&survey, members) <= 1, "{survey:?}");
+    let leaders = survey.shards.iter().filter_map(|shard| shard.leader);
+    prop_assert!(unevenness(&survey, leaders) <= 2, "{survey:?}");
+    prop_assert!(survey.shards.iter().all(|shard| shard.members.len() == 3));
+    prop_assert!(lacking_voters(&survey).is_empty());
+    Ok(())
 }

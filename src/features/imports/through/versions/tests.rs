@@ -16,6 +16,7 @@ use futures::FutureExt;
 use proptest::collection::btree_map;
 use proptest::prelude::{ProptestConfig, Strategy, prop_assert, prop_assert_eq, proptest};
 use proptest::sample::select;
+use proptest::test_runner::TestCaseResult;
 
 use super::key::{Absent, after_marker, planned_versions};
 use super::pages::{Histories, Stretch, merge_versions};
@@ -312,10 +313,32 @@ proptest! {
     fn pages_that_run_out_of_work_skip_nothing_and_add_only_empty_folders(
         world in worlds(5), prefix in "[ab/]?", delimiter in "(|/|a|b/)", max in 1..6u32,
     ) {
-        let expected = world.expected(&prefix, &delimiter);
-        let mut listed = world.pages(&prefix, &delimiter, max).concat();
-        prop_assert!(listed.is_sorted_by(|left, right| left.0 <= right.0));
-        listed.retain(|name| name.1 != 0 || expected.contains(name));
-        prop_assert_eq!(listed, expected);
+        check_short_pages(&world, &prefix, &delimiter, max)?;
     }
+}
+
+#[test]
+fn a_page_that_begins_with_a_common_prefix_keeps_its_bound_on_work() -> TestCaseResult {
+    let here =
+        [("//", Local::Copy), ("//a", Local::Written), ("/a", Local::Copy), ("/b", Local::Copy), ("a", Local::Copy)];
+    let source = [("/", 3), ("//", 3), ("/a", 1)];
+    let world = World {
+        migration: Migration { since: Some(UnixMillis(15)), ..Migration::default() },
+        here: here.map(|(key, local)| (key.to_owned(), local)).into(),
+        source: source.map(|(key, versions)| (key.to_owned(), versions)).into(),
+        page_size: 3,
+        calls: AtomicUsize::new(0),
+        calls_max: 5,
+    };
+    check_short_pages(&world, "", "a", 4)
+}
+
+/// Checks pages that may run out of work. `World::pages` checks the bound on their calls.
+fn check_short_pages(world: &World, prefix: &str, delimiter: &str, max: u32) -> TestCaseResult {
+    let expected = world.expected(prefix, delimiter);
+    let mut listed = world.pages(prefix, delimiter, max).concat();
+    prop_assert!(listed.is_sorted_by(|left, right| left.0 <= right.0));
+    listed.retain(|name| name.1 != 0 || expected.contains(name));
+    prop_assert_eq!(listed, expected);
+    Ok(())
 }
