@@ -1,6 +1,7 @@
 """Fixtures and hooks of the client tests and of the fault tests in chaos/. README.md says how to run the tests, and
 what they expect of the binary."""
 
+import functools
 import os
 import random
 import shutil
@@ -11,14 +12,35 @@ from pathlib import Path
 
 import pytest
 
+from harness.accounts import new_bucket_name
 from harness.deployment import Cluster, Server, start_deployment
 from harness.files import real_tree
 from harness.identity import Tenant
 from harness.images import Podman, obstacle_to_containers
-from harness.parts import CONSOLE, Part, clients_of, has_every_file, kind_of, part_of, unmatched_entries
+from harness.parts import (
+    CONSOLE,
+    Part,
+    clients_of,
+    files_missing_from_core,
+    has_every_file,
+    kind_of,
+    parts_of_cases,
+    unmatched_entries,
+)
 from harness.processes import Daemon, cairn_binary
 from harness.regions import two_regions
 from harness.steady_load import COUNTS_PREFIX
+
+# pytest shows the values of a failed `assert` only in test files, and in these modules.
+pytest.register_assert_rewrite(
+    "harness.healing",
+    "harness.peer_calls",
+    "harness.proofs",
+    "harness.targets",
+    "harness.tier_site",
+    "harness.traces",
+    "harness.versioned_tier",
+)
 
 HERE = Path(__file__).parent
 KINDS = ["external"] if os.environ.get("CAIRN_TEST_ENDPOINT") else ["server", "cluster"]
@@ -34,8 +56,9 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    config.addinivalue_line("markers", "slow: takes over half a second; `make test` leaves it out")
     config.addinivalue_line("markers", "heavy: takes minutes; runs after the fast tests")
-    config.addinivalue_line("markers", "faults: kills its own processes and wipes their data; runs last")
+    config.addinivalue_line("markers", "faults: kills its own processes and wipes their data")
     config.addinivalue_line("markers", "kubernetes: needs the tools of Kubernetes; runs in one test process")
     config.addinivalue_line("markers", "alone: a load test; runs while no other test runs")
     config.addinivalue_line("markers", "client(name): needs this client program or library")
@@ -65,6 +88,7 @@ SEED = pytest.StashKey()
 DEPLOYMENTS = pytest.StashKey()
 SHARED_STORE = pytest.StashKey()
 NEXT_TEST = pytest.StashKey()
+PART = pytest.StashKey()
 
 
 def pytest_report_header(config):
@@ -80,9 +104,19 @@ def pytest_terminal_summary(terminalreporter):
                 terminalreporter.write_line(line)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem():
+    """Notes the part of each case of a test function. This hook sees all cases, also if the user selects only one."""
+    made = yield
+    if isinstance(made, list):
+        for case, part in zip(made, parts_of_cases(made), strict=True):
+            case.stash[PART] = part
+    return made
+
+
 def pytest_itemcollected(item):
     """Keeps the cluster tests of `core` in one test process, so that only one shared cluster starts."""
-    if kind_of(item) == "cluster" and part_of(item) is Part.CORE:
+    if kind_of(item) == "cluster" and item.stash[PART] is Part.CORE:
         item.add_marker(pytest.mark.xdist_group("cluster"))
 
 
@@ -92,7 +126,7 @@ def pytest_collection_modifyitems(config, items):
 
     Then sorts tests into stages: fast ones first, then heavy ones, then faults. Within a stage, tests are grouped by
     the kind of store that they run against (a server or a cluster), so that each store starts only a few times."""
-    check_tables_of_parts(config, items)
+    check_parts(config, items)
     # The console's code is the same in a cluster. Its tests of several gateways start their own.
     items[:] = [item for item in items if not (item.path.is_relative_to(CONSOLE) and kind_of(item) == "cluster")]
     select_parts(config, items)
@@ -105,25 +139,36 @@ def pytest_collection_modifyitems(config, items):
     items.sort(key=order_of)
 
 
-def check_tables_of_parts(config, items):
-    """Fails if all tests were collected, and harness/parts.py names a test that does not exist."""
-    is_complete = has_every_file(items) and not any("::" in argument for argument in config.args)
-    if is_complete and (unmatched := unmatched_entries(items)):
-        message = f"these entries of harness/parts.py match no test; rename or remove them: {unmatched}"
-        # A failed collection reaches the report also from a worker of pytest-xdist. An exception would not.
-        config.hook.pytest_collectreport(report=pytest.CollectReport("harness/parts.py", "failed", message, []))
+def check_parts(config, items):
+    """Fails if harness/parts.py names a test that does not exist, or if the mark `slow` has taken a whole file out of
+    `core`. Checks nothing unless all tests were collected."""
+    if not has_every_file(items) or any("::" in argument for argument in config.args):
+        return
+    if unmatched := unmatched_entries(items):
+        fail_collection(config, f"these entries of harness/parts.py match no test; rename or remove them: {unmatched}")
+    if files := files_missing_from_core([(item.path.name, item.stash[PART]) for item in items]):
+        fail_collection(config, f"`core` has no test of these files; take the mark `slow` from one test: {files}")
+
+
+def fail_collection(config, message):
+    # A failed collection reaches the report also from a worker of pytest-xdist. An exception would not.
+    config.hook.pytest_collectreport(report=pytest.CollectReport("harness/parts.py", "failed", message, []))
 
 
 def select_parts(config, items):
     """Deselects the tests outside the parts that `--part` names."""
     if parts := config.getoption("--part"):
-        config.hook.pytest_deselected(items=[item for item in items if part_of(item) not in parts])
-        items[:] = [item for item in items if part_of(item) in parts]
+        config.hook.pytest_deselected(items=[item for item in items if item.stash[PART] not in parts])
+        items[:] = [item for item in items if item.stash[PART] in parts]
 
 
 def order_of(item):
     """Returns the sort key of a test. Fast tests run against the server first, then against the cluster. Later stages
-    use the reverse order, so that the heavy tests begin with the cluster that is still running."""
+    use the reverse order, so that the heavy tests begin with the cluster that is still running.
+
+    The faults of `core` are its longest tests. They come first, so that no worker is idle while the last one runs."""
+    if item.stash[PART] is Part.CORE and item.get_closest_marker("faults"):
+        return -1, 0
     stage = next((n for n, name in reversed(list(enumerate(STAGES))) if item.get_closest_marker(name)), 0)
     kind = kind_of(item)
     place = KINDS.index(kind) if kind in KINDS else -1
@@ -263,7 +308,13 @@ def bucket(store, s3):
     name = new_bucket_name()
     s3.create_bucket(Bucket=name)
     yield name
-    remove_bucket(store.s3(retries=3), name)
+    remove_bucket(cleaner_of(store), name)
+
+
+@functools.lru_cache(maxsize=1)
+def cleaner_of(store):
+    """Returns the client that removes buckets. A new client for each test would take as long as a short test."""
+    return store.s3(retries=3)
 
 
 @pytest.fixture
@@ -290,11 +341,6 @@ def fits_xml(key):
 def bucket_names():
     """Makes bucket names that were not used before."""
     return new_bucket_name
-
-
-def new_bucket_name(prefix="suite"):
-    """Returns a bucket name that no other test uses."""
-    return f"{prefix}-{random.SystemRandom().randrange(16**12):012x}"
 
 
 def remove_bucket(s3, name):

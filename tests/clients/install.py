@@ -68,6 +68,7 @@ COMMANDS_OF_PARTS = {
     "bench": {**BROWSER, "rclone": "rclone"},
     "peers": {"ip": "iproute2", "curl": "curl", "openssl": "openssl"},
     "core": {**CLIENTS, **SMALL_BROKERS, **LDAP, **BROWSER},
+    "server": {**CLIENTS, **SMALL_BROKERS, **LDAP, **BROWSER},
     "cluster": CLIENTS,
     "regions": CLIENTS,
     "migration": {
@@ -129,13 +130,13 @@ def main(parts):
     commands = {command: package for part in parts for command, package in COMMANDS_OF_PARTS[part].items()}
     failed = install_debian_packages(commands)
     # Compiling mc would take too long for `core`.
-    failed += install_mc() if "core" in parts and shutil.which("micromamba") else []
+    failed += install_mc() if {"core", "server"} & set(parts) and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
     failed += install_oss_sdks() if "oss" in parts else []
     if {"check", "console"} & set(parts) and shutil.which("npm"):
         failed += install_javascript(CHECKOUT / "src" / "operate" / "console", CONSOLE_NPM_DIRECTORY)
     failed += install_keycloak() if "console" in parts and shutil.which("mvn") else []
-    if {"core", "cluster", "sdks"} & set(parts):
+    if {"core", "server", "cluster", "sdks"} & set(parts):
         failed += install_python_packages("requirements-duckdb.txt", DUCKDB_DIRECTORY)
     if "brokers" in parts and shutil.which("mvn"):
         failed += built(KAFKA_DIRECTORY, HERE / "kafka_broker", fetch_jars)
@@ -148,7 +149,7 @@ def main(parts):
     if "hadoop" in parts and shutil.which("mvn"):
         failed += built(HADOOP_DIRECTORY, HERE / "hadoop" / "java", build_java)
         failed += install_python_packages("requirements-pyspark.txt", PYSPARK_DIRECTORY)
-    failed += install_vault() if {"core", "faults"} & set(parts) else []
+    failed += install_vault() if {"core", "server", "faults"} & set(parts) else []
     failed += install_kubernetes() if "kubernetes" in parts else []
     # The comparison goes on without a missing peer.
     missing_peers = install_minio() + install_seaweedfs() if "peers" in parts else []

@@ -80,6 +80,7 @@ def test_a_signed_request_that_is_malformed_is_logged_with_its_account(own_serve
     assert (line["operation"], line["account"]) == ("Unknown", account)
 
 
+@pytest.mark.slow
 def test_an_abandoned_download_counts_only_the_bytes_that_were_sent(own_server):
     server, size = logging_to(own_server, "stdout"), 48 * 1024 * 1024
     server.s3().create_bucket(Bucket="logged")
@@ -98,6 +99,7 @@ def test_an_abandoned_download_counts_only_the_bytes_that_were_sent(own_server):
     assert found['cairn_s3_incomplete_answers_total{operation="GetObject"}'] == 1
 
 
+@pytest.mark.slow
 def test_the_log_follows_a_rotation_and_outlives_a_full_disk(own_server, tmp_path):
     log = tmp_path / "access"
     server = logging_to(own_server, log)
@@ -114,6 +116,7 @@ def test_the_log_follows_a_rotation_and_outlives_a_full_disk(own_server, tmp_pat
     assert "cannot write the access log" in server.logs()
 
 
+@pytest.mark.slow
 def test_a_stuck_log_delays_no_request_and_counts_every_lost_line(own_server, tmp_path):
     log, requests = tmp_path / "pipe", 1_500
     os.mkfifo(log)

@@ -126,6 +126,7 @@ def test_a_watch_of_another_account_ends_when_the_bucket_closes(own_cluster):
         assert time.monotonic() - began < 10
 
 
+@pytest.mark.slow
 def test_replicas_for_a_disabled_account_wait_until_it_is_enabled(server):
     pair = Pair(server)
     pair.allow("s3:ReplicateObject")
@@ -165,6 +166,7 @@ def test_s3_control_sets_shows_and_removes_the_block_of_the_callers_account(serv
 
 
 @pytest.mark.client("awscli")
+@pytest.mark.slow
 def test_the_aws_cli_blocks_public_access_as_the_manual_says(server):
     tenant = open_site(server)
     environment = server.environment(HTTP_PROXY=server.endpoint, HTTPS_PROXY=server.endpoint, NO_PROXY="") | {
@@ -239,6 +241,7 @@ def test_the_block_of_an_account_refuses_public_replicas(server):
     wait_for_failures(server, pair.source, open="DstPutAclNotPermitted")
 
 
+@pytest.mark.slow
 def test_the_guards_of_an_account_wait_for_a_finished_upgrade(own_server):
     restore(own_server, FOLDER / "format-2")
     server = own_server.start()
@@ -336,6 +339,7 @@ def test_unsigned_requests_have_an_allowance_of_their_own(server):
     assert rights_of(partner, tenant.bucket) == "rwl"
 
 
+@pytest.mark.slow
 def test_unsigned_transfers_are_slowed_by_the_limit_of_bytes(server):
     tenant, anybody = open_site(server), server.s3(signature_version=UNSIGNED)
     body = bytes(256 * 1024)

@@ -321,6 +321,7 @@ def api(store):
     return call
 
 
+@pytest.mark.slow
 def test_only_administrators_can_start_a_garbage_collection(api, admin):
     unsigned = api(lambda request: request, "/admin/v1/collect", b"")
     assert (unsigned.status, json.loads(unsigned.body)["code"]) == (403, "AccessDenied")

@@ -119,6 +119,7 @@ def test_a_wrong_method_or_path_is_an_unknown_operation(store):
     assert signed(store, "HEAD", "/admin/v1/status").status == 200
 
 
+@pytest.mark.slow
 def test_every_operation_with_parameters_refuses_a_body_that_is_no_json(store):
     for name in sorted(operations() - {"collect"}):
         assert failure(signed(store, "POST", f"/admin/v1/{name}", b"?")) == (400, "MalformedRequest"), name
@@ -195,6 +196,7 @@ def test_stalled_connections_are_bounded_and_do_not_block_health_checks(own_serv
         assert len(closed.poll(0)) < 300, "the connections were closed only by their timeout"
 
 
+@pytest.mark.slow
 def test_waiting_status_requests_share_a_page_and_later_ones_get_a_new_page(own_server):
     server = own_server.start()
 
@@ -217,6 +219,7 @@ def test_waiting_status_requests_share_a_page_and_later_ones_get_a_new_page(own_
     assert pages_built() == after + 1
 
 
+@pytest.mark.slow
 def test_the_log_has_the_parameters_and_the_outcome_of_an_operation(own_server):
     server = own_server.start()
     server.admin.refusal("metadata", "remove", "4711")

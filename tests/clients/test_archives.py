@@ -161,6 +161,7 @@ def test_anonymous_callers_cannot_unpack_even_in_a_public_bucket(store, s3, buck
     assert send(store.address, put.with_headers(EXTRACT)).status == 403
 
 
+@pytest.mark.slow
 def test_stalled_archives_of_one_account_leave_memory_for_others(own_server):
     own_server.extra = ["--archive-memory", "1MiB"]
     server = own_server.start()
@@ -178,6 +179,7 @@ def test_stalled_archives_of_one_account_leave_memory_for_others(own_server):
         connection.close()
 
 
+@pytest.mark.slow
 def test_the_access_log_names_archives_and_admin_calls_with_their_account(own_server, tmp_path):
     log = tmp_path / "access"
     own_server.extra = ["--access-log", log]

@@ -207,6 +207,7 @@ def test_the_keys_of_an_archive_a_rename_and_a_website_have_lines(server):
 
 
 @pytest.mark.parametrize("is_versioned", [False, True], ids=["plain", "versioned"])
+@pytest.mark.slow
 def test_the_journal_replayed_gives_the_listing(store, s3, seeded_random, is_versioned):
     source, target = new_pair(s3)
     if is_versioned:
@@ -314,6 +315,7 @@ def test_deliveries_are_not_logged(server, kind):
     assert s3.head_object(Bucket=one, Key=flush(server, other))["ContentLength"] == 0
 
 
+@pytest.mark.slow
 def test_the_status_names_a_broken_target_and_a_journal_catches_up(server):
     s3 = server.s3()
     (logged, gone), (journaled, closed) = new_pair(s3), new_pair(s3)
@@ -339,6 +341,7 @@ def test_the_status_names_a_broken_target_and_a_journal_catches_up(server):
     assert b"Logs cannot" not in server.admin.command("status").stdout
 
 
+@pytest.mark.slow
 def test_a_stop_loses_no_access_log_and_a_kill_no_journal(server):
     for kind, end in (("", server.stop), (JOURNAL, server.kill)):
         source, target = new_pair(server.s3())
@@ -349,6 +352,7 @@ def test_a_stop_loses_no_access_log_and_a_kill_no_journal(server):
         assert written_keys(server.s3(), target) == ["last"]
 
 
+@pytest.mark.slow
 def test_the_recipes_of_the_manual_deliver_logs(server, tmp_path):
     s3, shell = server.s3(), {"environment": server.environment(AWS_ENDPOINT_URL=server.endpoint), "cwd": tmp_path}
     s3.create_bucket(Bucket="photos")
@@ -360,6 +364,7 @@ def test_the_recipes_of_the_manual_deliver_logs(server, tmp_path):
     assert "<FlushedLoggingObject>photos/journal/" in manual.run("Keep a journal", **shell)
 
 
+@pytest.mark.slow
 def test_logging_waits_for_the_end_of_an_upgrade(own_server):
     restore(own_server, FOLDER / "format-1")
     s3 = own_server.start().s3()

@@ -112,6 +112,7 @@ def test_a_bad_path_or_document_moves_nothing(tenant):
     assert show(tenant) == longest
 
 
+@pytest.mark.slow
 def test_compartments_wait_for_a_finished_upgrade(own_server):
     restore(own_server, FOLDER / "format-1")
     server = own_server.start()

@@ -45,6 +45,7 @@ def test_clients_that_send_documents_slowly_do_not_block_others(store, s3, bucke
             connection.close()
 
 
+@pytest.mark.slow
 def test_idle_connections_are_closed_to_admit_new_ones(own_server):
     own_server.extra = ["--connections-max", str(CONNECTIONS)]
     server = own_server.start()

@@ -56,6 +56,7 @@ def test_every_operation_and_setting_is_drawn_or_harmless():
     assert all(HARMLESS.values())
 
 
+@pytest.mark.slow
 def test_random_calls_get_around_no_deny(stage, seed):
     play_without_violations(stage, range(seed, seed + len(SCENARIOS)), SHORT_SECONDS)
 

@@ -320,6 +320,7 @@ def test_objects_stay_readable_after_their_kms_key_is_rotated(s3, bucket, named_
         admin.call("kms", "create", name)
 
 
+@pytest.mark.slow
 def test_a_kms_key_works_only_for_its_owner_and_accounts_it_is_shared_with(store, named_key):
     key, admin = named_key
     name, arn = key["key_name"], key["arn"]
@@ -341,6 +342,7 @@ def test_a_kms_key_works_only_for_its_owner_and_accounts_it_is_shared_with(store
     wait_until(lambda: get_error_code(s3, theirs) == "AccessDenied", "the key is known to be no longer shared")
 
 
+@pytest.mark.slow
 def test_another_account_needs_the_kms_key_besides_the_bucket_policy(store, s3, bucket, named_key):
     key, admin = named_key
     other = admin.account()
@@ -367,6 +369,7 @@ def test_another_account_needs_the_kms_key_besides_the_bucket_policy(store, s3, 
     assert theirs.get_object(Bucket=bucket, Key="other")["Body"].read() == b"y"
 
 
+@pytest.mark.slow
 def test_a_disabled_kms_key_is_unusable_until_it_is_enabled(s3, bucket, named_key):
     key, admin = named_key
     name = key["key_name"]
@@ -383,6 +386,7 @@ def test_a_disabled_kms_key_is_unusable_until_it_is_enabled(s3, bucket, named_ke
     wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to be enabled")
 
 
+@pytest.mark.slow
 def test_the_deletion_of_a_key_waits_and_can_be_cancelled(s3, bucket, named_key):
     key, admin = named_key
     name = key["key_name"]
@@ -400,6 +404,7 @@ def test_the_deletion_of_a_key_waits_and_can_be_cancelled(s3, bucket, named_key)
     wait_until(lambda: get_error_code(s3, bucket) is None, "the key is known to be active again")
 
 
+@pytest.mark.slow
 def test_immediate_deletion_of_a_kms_key_must_be_confirmed_with_its_name(s3, bucket, named_key):
     key, admin = named_key
     name = key["key_name"]

@@ -39,6 +39,7 @@ def server(work_directory):
         yield started
 
 
+@pytest.mark.slow
 def test_an_event_has_the_fields_of_aws(store, s3, bucket, hook):
     set_versioning(s3, bucket)
     sent = {"Id": 'a "rule"', **queue(hook.arn, prefix="in/", suffix=".jpg")}
@@ -116,6 +117,7 @@ def test_each_operation_gives_its_event(store, s3, bucket, hook):
     assert (part["uploadId"], part["partNumber"], part["size"]) == (upload, 7, 2)
 
 
+@pytest.mark.slow
 def test_reads_give_events_and_the_envelope_of_minio_has_the_metadata(store, s3, bucket, hook):
     store.admin.command("target", "set", hook.name, "--minio-envelope")
     notify(s3, bucket, queue(hook.arn, PUT, "ObjectAccessed:*"))
@@ -133,6 +135,7 @@ def test_reads_give_events_and_the_envelope_of_minio_has_the_metadata(store, s3,
         assert shown["userMetadata"]["X-Amz-Meta-Taken-By"] == "me"
 
 
+@pytest.mark.slow
 def test_overlapping_rules_of_minio_send_each_event_once(store, s3, bucket, hook):
     arn, head = f"arn:minio:sqs::{hook.name}:webhook", "ObjectAccessed:Head"
     notify(s3, bucket, queue(arn, PUT, head, prefix="a/"), queue(arn, PUT, head, suffix="*.jpg"))
@@ -144,6 +147,7 @@ def test_overlapping_rules_of_minio_send_each_event_once(store, s3, bucket, hook
     assert arrived == {"a/both.jpg": [head, PUT], "second.jpg": [head, PUT]}
 
 
+@pytest.mark.slow
 def test_a_query_gives_the_event_of_a_download(s3, bucket, hook):
     notify(s3, bucket, queue(hook.arn, "ObjectAccessed:Get"))
     s3.put_object(Bucket=bucket, Key="table", Body=b"a\n1\n")
@@ -151,6 +155,7 @@ def test_a_query_gives_the_event_of_a_download(s3, bucket, hook):
     assert [record["s3"]["object"]["key"] for record in hook.records(1)] == ["table"]
 
 
+@pytest.mark.slow
 def test_replicas_and_lifecycle_give_events(server):
     s3 = server.s3()
     for name in ("source", "copy"):
@@ -184,6 +189,7 @@ def test_an_expiration_is_a_removal_only_for_the_arns_of_minio(server):
         assert hook.histories() == {"aws": [PUT], "minio": [PUT, DELETE]}
 
 
+@pytest.mark.slow
 def test_a_watcher_sees_no_expiration_while_the_key_has_an_object(server):
     s3 = server.s3()
     s3.create_bucket(Bucket="mirrored")
@@ -215,6 +221,7 @@ def test_a_restore_gives_three_events(server, tmp_path):
 
 
 @pytest.mark.parametrize("status", [500, 307])
+@pytest.mark.slow
 def test_a_webhook_that_refuses_fails_the_test_and_gets_its_events_later(store, s3, bucket, hook, status):
     hook.answer = lambda _: status
     with refused(400, "InvalidArgument"):
@@ -231,6 +238,7 @@ def test_a_webhook_that_refuses_fails_the_test_and_gets_its_events_later(store, 
     assert set(hook.paths) == {"/events"}
 
 
+@pytest.mark.slow
 def test_a_webhook_that_hangs_delays_no_other_target(server):
     s3 = server.s3()
     s3.create_bucket(Bucket="shared")
@@ -295,6 +303,7 @@ def test_events_that_wait_behind_slow_calls_go_to_the_new_endpoint(server):
         assert {record["s3"]["bucket"]["name"] for record in old.records() + new.records()} == set(buckets)
 
 
+@pytest.mark.slow
 def test_a_refused_event_holds_only_its_lane_until_it_is_skipped(store, s3, bucket, hook):
     notify(s3, bucket, queue(hook.arn))
     hook.answer = lambda body: 400 if b'"size":13' in body else 200
@@ -311,6 +320,7 @@ def test_a_refused_event_holds_only_its_lane_until_it_is_skipped(store, s3, buck
     assert "no target" in store.admin.refusal("target", "status", "misspelt")
 
 
+@pytest.mark.slow
 def test_waiting_events_keep_their_rules_and_outlive_their_bucket(store, s3, bucket_names, hook):
     bucket = bucket_names()
     s3.create_bucket(Bucket=bucket)
@@ -329,6 +339,7 @@ def test_waiting_events_keep_their_rules_and_outlive_their_bucket(store, s3, buc
         assert moved.histories() == {"a1": [PUT, DELETE], "b3": [PUT, DELETE]}
 
 
+@pytest.mark.slow
 def test_an_account_reaches_only_its_own_targets_and_allowed_networks(store, tenant, hook):
     for destination in (hook.arn, f"NS:{hook.url}"):
         with refused(400, "InvalidArgument"):
@@ -349,6 +360,7 @@ def test_an_account_reaches_only_its_own_targets_and_allowed_networks(store, ten
     store.admin.command("target", "skip", "NS:", held["id"])
 
 
+@pytest.mark.slow
 def test_a_cut_feed_counts_its_lost_events_and_goes_on(server):
     s3 = server.s3()
     s3.create_bucket(Bucket="flooded")
@@ -367,6 +379,7 @@ def test_a_cut_feed_counts_its_lost_events_and_goes_on(server):
         assert f"up to {lost['changes']} events" in server.admin.command("status").stdout.decode()
 
 
+@pytest.mark.slow
 def test_the_recipe_for_a_webhook_works(server, tmp_path):
     server.s3().create_bucket(Bucket="photos")
     (tmp_path / "token.txt").write_text("secret\n")

@@ -68,6 +68,7 @@ def test_the_output_of_config_print_passes_config_check(tmp_path):
     assert done.returncode == 0, said
 
 
+@pytest.mark.slow
 def test_the_error_for_an_unknown_key_suggests_the_nearest_one(tmp_path):
     names = keys_of(printed_configuration(tmp_path))
     assert len(names) > 10
@@ -134,6 +135,7 @@ def test_the_help_lists_every_subcommand():
         assert word in said
 
 
+@pytest.mark.slow
 def test_a_data_pattern_expands_to_six_directories(own_server):
     own_server.start()
     # A server reports ready without waiting for a disk that is slow to open.
@@ -173,6 +175,7 @@ def start_server(tmp_path):
         daemon.kill()
 
 
+@pytest.mark.slow
 def test_a_first_start_without_root_keys_generates_them_and_names_their_file(start_server, tmp_path):
     daemon = start_server()
     wait_ready(daemon.admin, daemon)
@@ -215,6 +218,7 @@ def test_root_keys_can_come_from_files(start_server, tmp_path):
         ("ab", "a-long-enough-secret", "root-access-key: must be 3 to 128"),
     ],
 )
+@pytest.mark.slow
 def test_a_malformed_root_key_pair_is_refused_with_the_reason(start_server, tmp_path, access, secret, reason):
     environment = clean_environment(CAIRN_ROOT_ACCESS_KEY=access, CAIRN_ROOT_SECRET_KEY=secret)
     daemon = start_server("disk{1...6}", environment)
@@ -233,6 +237,7 @@ def test_a_malformed_root_key_pair_is_refused_with_the_reason(start_server, tmp_
         ("AKNEWCOMER0000000000", "RustFSAdmin", "is publicly known"),
     ],
 )
+@pytest.mark.slow
 def test_only_a_single_server_takes_a_well_known_secret_and_warns_at_each_start(
     start_server, tmp_path, access, secret, reason
 ):
@@ -249,6 +254,7 @@ def test_only_a_single_server_takes_a_well_known_secret_and_warns_at_each_start(
 
 
 @pytest.mark.parametrize("milliseconds", [5, 20, 40, 80, 160, 320])
+@pytest.mark.slow
 def test_a_server_killed_during_its_first_start_can_start_again(start_server, tmp_path, milliseconds):
     daemon = start_server()
     try:
@@ -270,6 +276,7 @@ def read_key_pair(path):
 
 
 @pytest.mark.parametrize("data", ["disk1", "disk{1...6}"], ids=["one", "six"])
+@pytest.mark.slow
 def test_the_log_of_a_first_start_has_no_warnings_and_shows_how_to_upload(start_server, tmp_path, data):
     daemon = start_server(data)
     wait_ready(daemon.admin, daemon)
@@ -299,6 +306,7 @@ def test_a_port_conflict_is_logged_once_as_the_last_line(start_server, tmp_path)
     assert not list(tmp_path.glob("disk*")), "the server created directories"
 
 
+@pytest.mark.slow
 def test_the_log_lists_settings_that_an_existing_cluster_ignores(own_server):
     own_server.start()
     assert own_server.stop() == 0
@@ -312,6 +320,7 @@ def test_the_log_lists_settings_that_an_existing_cluster_ignores(own_server):
     assert secret not in log
 
 
+@pytest.mark.slow
 def test_the_cluster_key_is_enough_to_replace_a_lost_root_key_pair(own_server):
     own_server.start()
     bucket = new_bucket_name()
@@ -383,6 +392,7 @@ def test_no_process_outlives_the_supervisor(own_cluster):
     wait_until(lambda: not any(pid_alive(pid) for pid in pids), "all processes have ended")
 
 
+@pytest.mark.slow
 def test_a_cluster_key_from_the_environment_is_not_written_to_a_disk(start_server, tmp_path):
     secret = "from-the-environment/0123456789abcdef"
     pair = {"CAIRN_ROOT_ACCESS_KEY": "AKNEWCOMER0000000000", "CAIRN_ROOT_SECRET_KEY": secret}
@@ -400,6 +410,7 @@ def test_a_cluster_key_from_the_environment_is_not_written_to_a_disk(start_serve
 
 
 @pytest.mark.parametrize("count", [1, 4])
+@pytest.mark.slow
 def test_a_server_can_run_with_one_or_four_directories(start_server, count):
     daemon = start_server(f"disk{{1...{count}}}")
     wait_ready(daemon.admin, daemon)
@@ -425,6 +436,7 @@ def test_a_server_can_use_a_region_other_than_us_east_1(own_server):
     assert own_server.s3().list_objects_v2(Bucket=name)["KeyCount"] == 0
 
 
+@pytest.mark.slow
 def test_a_directory_of_another_cluster_is_refused(own_server, start_server, tmp_path):
     first = start_server()
     wait_ready(first.admin, first)
@@ -442,6 +454,7 @@ def test_a_directory_of_another_cluster_is_refused(own_server, start_server, tmp
     own_server.start()
 
 
+@pytest.mark.slow
 def test_a_directory_in_use_is_refused(own_server):
     own_server.start()
     second = Server(own_server.directory / "second", data=own_server.data)
@@ -463,6 +476,7 @@ def begin_upload(server, bucket, body):
     return connection
 
 
+@pytest.mark.slow
 def test_a_stop_lets_an_upload_finish(own_server):
     own_server.start()
     bucket, body = new_bucket_name(), b"u" * 3_000_000
@@ -506,6 +520,7 @@ def test_a_second_signal_ends_the_server_at_once(own_server):
         assert own_server.daemon.wait() == 130
 
 
+@pytest.mark.slow
 def test_a_restarted_server_keeps_all_objects(own_server):
     own_server.start()
     bucket = new_bucket_name()
@@ -579,6 +594,7 @@ def test_a_new_cluster_refuses_a_first_port_that_it_cannot_use(tmp_path):
     assert "choose a lower --first-port" in refusal(65_535)
 
 
+@pytest.mark.slow
 def test_deleted_objects_are_garbage_collected(store, s3, bucket):
     s3.put_object(Bucket=bucket, Key="object", Body=b"x" * 3_000_000)
     upload = s3.create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]
@@ -589,6 +605,7 @@ def test_deleted_objects_are_garbage_collected(store, s3, bucket):
     wait_until(lambda: store.admin.status()["garbage_rows"] == 0, "the garbage table is empty")
 
 
+@pytest.mark.slow
 def test_an_idle_server_sleeps_between_its_shared_wake_ups(own_server):
     """Most of an idle server's CPU time goes into waking up, so its periodic tasks wake up together. If each task had
     its own timer, there would never be 0.3 seconds in which all threads sleep."""

@@ -140,6 +140,7 @@ def failed_start(server):
     return server.logs()
 
 
+@pytest.mark.slow
 def test_a_server_converts_its_data_at_its_start(own_server):
     kept = unpack(own_server)
     server = own_server.start()
@@ -230,6 +231,7 @@ def test_a_conversion_of_old_copies_does_not_displace_the_newer_members(own_serv
     assert f"{copies[0]} was converted without some commands that are in {disks[0]} and {disks[2]}" in said
 
 
+@pytest.mark.slow
 def test_an_old_copy_can_take_the_converted_metadata(own_server):
     unpack(own_server, "rerun")
     disk = own_server.disks()[1]

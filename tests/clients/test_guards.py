@@ -398,6 +398,7 @@ def test_an_upload_gets_the_default_key_of_its_completion_unless_it_names_an_enc
     assert (found["SSEKMSKeyId"].endswith(name), found["Body"].read()) == (True, BODY)
 
 
+@pytest.mark.slow
 def test_until_an_upgrade_is_finished_an_upload_and_a_rename_keep_what_they_have(own_server):
     restore(own_server, FOLDER / "format-1")
     s3 = own_server.start().s3(retries=3)
@@ -488,6 +489,7 @@ def test_a_lock_that_is_set_later_does_not_refuse_the_repeat_of_a_completion(loc
     assert finish()["VersionId"] == version
 
 
+@pytest.mark.slow
 def test_a_policy_that_admits_a_put_admits_an_upload_until_the_upgrade_is_finished(own_server):
     restore(own_server, FOLDER / "format-1")
     s3 = own_server.start().s3()
@@ -501,6 +503,7 @@ def test_a_policy_that_demands_the_standard_class_admits_an_upload_that_names_it
     assert scene.admin.get_object(**scene.at)["Body"].read() == BODY
 
 
+@pytest.mark.slow
 def test_the_remaining_days_of_a_retention_do_not_shrink_during_an_upload(locked):
     s3 = locked.admin
     until = now() + timedelta(days=29, seconds=5)
@@ -514,6 +517,7 @@ def test_the_remaining_days_of_a_retention_do_not_shrink_during_an_upload(locked
     assert finish()["VersionId"] == finish()["VersionId"]
 
 
+@pytest.mark.slow
 def test_an_upload_cannot_wait_out_the_retention_that_a_policy_demands(locked):
     s3, until = locked.admin, now() + timedelta(seconds=5)
     finish = begin_upload(s3, locked.at, {**GOVERNANCE, "ObjectLockRetainUntilDate": until})()

@@ -180,6 +180,7 @@ def test_the_host_name_chooses_the_certificate(secure):
         assert names == ["first", "buckets", "buckets"]
 
 
+@pytest.mark.slow
 def test_a_changed_certificate_is_used_once_its_key_has_changed_too(secure, folder):
     def names():
         return {shown_name(secure, "changing.test", port) for port in (secure.port, secure.admin_port)}
@@ -203,6 +204,7 @@ def test_stalled_handshakes_lock_nobody_out(secure):
         assert "secure" in facts(dial(secure))
 
 
+@pytest.mark.slow
 def test_the_admin_command_verifies_the_certificate_of_the_server(secure):
     admin, trust = Admin(f"https://127.0.0.1:{secure.admin_port}"), ["--ca-file", secure.ca_file]
     assert admin.show("status", *trust)["disks"] and "runs_collected" in admin.show("collect", *trust)

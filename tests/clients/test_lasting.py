@@ -355,6 +355,7 @@ def test_a_full_bucket_serves_from_a_server_that_sends_no_etag(server, owner, or
     assert (read(owner, "a", IfMatch=etag), keys_of(owner.s3, owner.bucket)) == (b"from origin", ["a", "file"])
 
 
+@pytest.mark.slow
 def test_a_deny_by_address_does_not_stop_the_delivery_of_a_report(server, owner):
     reports = allow("s3:PutObject", owner.objects, Principal={"Service": "s3.amazonaws.com"})
     owner.set_bucket_policy(reports, deny("s3:*", owner.objects, Principal="*", Condition=OUTSIDE))
@@ -506,6 +507,7 @@ def test_a_stopping_gateway_delivers_the_waiting_lines_of_a_disabled_account(own
     assert "written-before" in text_in(owner.s3, "logs")
 
 
+@pytest.mark.slow
 def test_a_download_that_outlasts_its_account_gets_a_line_and_a_refused_request_gets_none(own_server):
     owner = with_access_log(own_server)
     # No buffer on the way holds this much.

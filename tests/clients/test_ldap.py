@@ -67,6 +67,7 @@ def test_the_recipe_of_the_manual_lets_a_member_sign_in(server, slapd, authority
     assert tenant.rights(sign_in(server, policy=policy(allow("s3:ListBucket")))) == "l"
 
 
+@pytest.mark.slow
 def test_a_user_who_leaves_a_group_or_the_directory_loses_those_rights(server, slapd, authority):
     tenant = connect(server, slapd, slapd.url, "--authority", authority.pem, "--recheck", "1s")
     home = tenant.policy("home", allow("s3:PutObject", f"arn:aws:s3:::{tenant.bucket}/${{aws:username}}"))
@@ -82,6 +83,7 @@ def test_a_user_who_leaves_a_group_or_the_directory_loses_those_rights(server, s
     assert tenant.rights(keys, "alice") == "w"
 
 
+@pytest.mark.slow
 def test_no_spelling_of_a_name_escapes_a_deny(server, slapd):
     filters = ["--user-filter", "(|(uid=%s)(mail=%s))", "--group-filter", "(memberUid=%s)"]
     tenant, bob = connect(server, slapd, slapd.url, "--plain", *filters), slapd.user("Bob")
@@ -121,6 +123,7 @@ def test_bad_names_and_passwords_are_refused(server, slapd):
     assert tenant.rights(sign_in(server, "o(d)d*%d")) == "w"
 
 
+@pytest.mark.slow
 def test_bad_settings_are_not_stored_and_sessions_outlast_a_short_outage(server, slapd):
     tenant, admin = connect(server, slapd, slapd.url, "--plain"), admin_cli(server)
     for options, message in [
@@ -164,6 +167,7 @@ def test_a_wrong_password_for_searches_goes_to_two_servers_at_most(server, slapd
             third.accept()
 
 
+@pytest.mark.slow
 def test_several_servers_wait_for_the_end_of_an_upgrade(own_server, slapd):
     restore(own_server, FOLDER / "format-2")
     own_server.start()
@@ -198,6 +202,7 @@ def test_groups_that_the_searches_cannot_find_are_reported(server, slapd):
     assert admin.call("ldap", "show")["unreached"] == [outside]
 
 
+@pytest.mark.slow
 def test_no_password_or_token_reaches_a_log_or_a_trace(own_server, slapd, tmp_path):
     with receiving() as receiver:
         own_server.disk_count = 1

@@ -337,6 +337,7 @@ def test_control_characters_in_keys_come_back_as_references(wire):
     wire.signed("GET", key=key, status=404)
 
 
+@pytest.mark.slow
 def test_urls_of_version_2_live_for_years_unless_a_setting_limits_them(own_server):
     def url(seconds):
         return wire.signer.presign_v2(wire.put(), "/shared/k", int(time.time()) + seconds)

@@ -85,6 +85,7 @@ def test_the_minimum_size_is_kept_until_the_next_rules(s3, bucket):
         assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)[MINIMUM] == expected
 
 
+@pytest.mark.slow
 def test_a_thousand_large_rules_fit(store, s3, bucket):
     tags = [{"Key": f"{n:050}", "Value": "v" * 50} for n in range(10)]
     rules = [
@@ -190,6 +191,7 @@ def test_every_write_without_a_class_gets_the_default_class(store, s3, bucket):
     assert listed == {**expected, "before": "STANDARD", "named": "STANDARD"}
 
 
+@pytest.mark.slow
 def test_a_class_on_an_archive_tier_cannot_be_the_default(store, bucket, tmp_path):
     with small_server(tmp_path) as server:
         server.s3().create_bucket(Bucket="files")

@@ -210,6 +210,7 @@ def test_the_preview_counts_what_the_rules_of_a_file_would_do_and_changes_nothin
         assert complaint in store.admin.refusal("lifecycle", "preview", *words)
 
 
+@pytest.mark.slow
 def test_the_preview_counts_the_older_null_version_that_a_null_marker_replaces(hasty, bucket_names, tmp_path):
     s3, file, expiry = hasty.s3(), tmp_path / "rules", rule("all", Expiration={"Date": PAST})
     s3.create_bucket(Bucket=(bucket := bucket_names()))
@@ -224,6 +225,7 @@ def test_the_preview_counts_the_older_null_version_that_a_null_marker_replaces(h
     assert shown == {("all", "hide"): (1, 2, ["key"]), ("all", "remove"): (1, 9, ["key"])}
 
 
+@pytest.mark.slow
 def test_the_commands_of_the_manual_preview_and_set_rules(server, tmp_path):
     s3 = server.start().s3()
     s3.create_bucket(Bucket="photos")

@@ -4,6 +4,8 @@ import re
 import select
 from pathlib import Path
 
+import pytest
+
 from harness.files import pattern
 from harness.processes import cairn_binary, clean_environment, run
 from harness.raw_http import connect, read_response
@@ -34,6 +36,7 @@ def test_parts_that_exceed_the_budget_are_refused():
     assert done.returncode == 1 and b"memory: the process has 512 MiB" in done.stderr
 
 
+@pytest.mark.slow
 def test_slow_clients_are_cut_off_after_the_configured_times(own_server):
     own_server.extra = ["--idle-timeout", "1s", "--upload-timeout", "1s", "--download-timeout", "1s"]
     server = own_server.start()
@@ -57,6 +60,7 @@ def test_slow_clients_are_cut_off_after_the_configured_times(own_server):
         assert not select.select([witness], [], [], 0)[0], "the server has used its default timeouts"
 
 
+@pytest.mark.slow
 def test_a_stalled_upload_delays_a_stop_only_until_the_stop_timeout(own_server):
     own_server.extra = ["--stop-timeout", "1s", "--upload-timeout", "1h"]
     server = own_server.start()

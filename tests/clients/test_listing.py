@@ -217,6 +217,7 @@ def test_a_continuation_token_works_on_every_gateway(store, bucket_and_keys):
     assert found == listing_model.in_order(keys)
 
 
+@pytest.mark.slow
 def test_more_than_a_thousand_keys_come_in_pages(s3, bucket):
     names = [f"key-{number:05d}" for number in range(1203)]
     for name in names:

@@ -83,6 +83,7 @@ def scripted_server(*answers):
             server.shutdown()
 
 
+@pytest.mark.slow
 def test_a_changed_root_pair_replaces_the_old_one_and_the_default_never_returns(links, tmp_path):
     (tmp_path / "env").write_text(f'# keys\nexport MINIO_ROOT_USER="{USER}"\nMINIO_ROOT_PASSWORD=another-secret\n')
     pairs = [("minioadmin", "minioadmin"), (USER, PASSWORD), (USER, "another-secret")]
@@ -106,6 +107,7 @@ def test_a_second_root_key_in_the_variables_disables_the_default(links, sh):
             buckets(client(url))
 
 
+@pytest.mark.slow
 def test_a_restart_does_not_enable_a_disabled_root_key(links, sh):
     admin = f"127.0.0.1:{free_port()}"
     with minio(links, "disabled", CAIRN_ADMIN_LISTEN=admin, **ROOT):
@@ -288,6 +290,7 @@ def test_a_key_cannot_leave_the_target_folder_or_take_another_name(sh, tmp_path,
     assert not (tmp_path / "escaped").exists()
 
 
+@pytest.mark.slow
 def test_the_documented_commands_copy_a_whole_server(sh, links, tmp_path, seeded_random):
     large = seeded_random.randbytes(17 * MIB)
     (tmp_path / "large.pdf").write_bytes(large)
@@ -328,6 +331,7 @@ def test_a_copy_unpacks_an_archive_only_if_the_command_asks_for_it(sh, boto):
         assert keys(boto, "archives") == expected
 
 
+@pytest.mark.slow
 def test_mc_retries_and_signs_for_the_region_that_the_server_names(sh):
     answers = [b"503 Busy\r\n\r\n", b"400 Bad\r\n\r\n<Error><Region>eu-9</Region></Error>", b"200 OK\r\n\r\nhello"]
     with scripted_server(*answers) as (other, seen):

@@ -408,6 +408,7 @@ def test_a_change_to_a_public_acl_fails_or_is_ignored_as_on_minio(default):
     assert http_status(f"{default.endpoint}/site/changed") == http_status(f"{default.endpoint}/site") == 403
 
 
+@pytest.mark.slow
 def test_switching_acls_on_or_off_changes_only_later_requests(links):
     def public_keys_after(key, **variables):
         with dropin(links, "switched", **variables) as store:

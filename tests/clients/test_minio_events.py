@@ -37,6 +37,7 @@ def hooked(links, tmp_path_factory):
 
 
 @pytest.mark.parametrize("program", [pytest.param("real", marks=needs_real_mc), "own"])
+@pytest.mark.slow
 def test_mc_adds_lists_and_removes_rules_whose_events_are_delivered(hooked, program, links, tmp_path):
     environment = clean_environment(HOME=str(tmp_path))
     mc, s3, place = MC if program == "real" else links / "mc", hooked.s3(), f"local/{program}"

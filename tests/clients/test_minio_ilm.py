@@ -132,6 +132,7 @@ def test_cairns_mc_sets_no_rule_after_a_mistake(own_ilm, s3, bucket):
 
 
 @needs_real_mc
+@pytest.mark.slow
 def test_a_rule_of_the_real_mc_expires_exactly_the_objects_that_it_names(own_server, tmp_path):
     own_server.extra = ["--lifecycle-day", "1s"]
     s3 = own_server.start().s3()

@@ -112,6 +112,7 @@ def test_health_checks_and_a_bucket_named_minio_work_side_by_side(mc, store, s3)
     remove_bucket(s3, "minio")
 
 
+@pytest.mark.slow
 def test_a_stopping_server_is_live_but_not_ready(own_server):
     own_server.extra = ["--stop-delay", "1min"]
     server = own_server.start()

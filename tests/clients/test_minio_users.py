@@ -35,6 +35,7 @@ def rights(server, access_key, secret_key):
 
 
 @pytest.mark.parametrize("program", [pytest.param("real", marks=needs_real_mc), "own"])
+@pytest.mark.slow
 def test_a_set_up_script_runs_twice_and_is_undone(server, links, tmp_path, program):
     alias = server.endpoint.replace("//", f"//{server.access_key}:{server.secret_key}@")
     environment = clean_environment(HOME=str(tmp_path), MC_HOST_local=alias)
@@ -96,6 +97,7 @@ def test_a_set_up_script_runs_twice_and_is_undone(server, links, tmp_path, progr
     assert rights(server, made["accessKey"], made["secretKey"]) == "InvalidAccessKeyId"
 
 
+@pytest.mark.slow
 def test_a_service_account_of_the_administrator_is_narrowed_and_expires(server):
     keys, reading = Keys("of-root", "secret-of-service"), json.loads(policy(allow("s3:GetObject")))
     minio_admin(server).add_service_account(access_key=keys.access_key, secret_key=keys.secret_key, policy=reading)
@@ -150,6 +152,7 @@ def test_minio_py_gets_a_service_account_without_choosing_its_keys(server):
     assert rights(server, made["accessKey"], made["secretKey"]) == "rwl"
 
 
+@pytest.mark.slow
 def test_only_administrators_may_call(server):
     admin, other = minio_admin(server), new_account(server)
     user, service = Keys("boss", "secret-of-boss"), Keys("wide", "secret-of-wide")
@@ -166,6 +169,7 @@ def test_only_administrators_may_call(server):
             admin.user_add(taken, "another-secret")
 
 
+@pytest.mark.slow
 def test_a_body_of_several_pieces_must_be_whole(server, monkeypatch):
     body = crypto.encrypt(b'{"secretKey": "secret-of-long"}'.ljust(40_000), server.secret_key)
     for sent in (b"", body[: 41 + 16_400], body[:-1] + bytes([body[-1] ^ 1])):

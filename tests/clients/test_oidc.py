@@ -149,6 +149,7 @@ def test_a_new_key_is_fetched_but_unknown_ids_cause_one_fetch_a_minute(web, prov
 
 
 @pytest.mark.parametrize("fault", ["is down", "hangs", "sends 100 MB", "redirects"])
+@pytest.mark.slow
 def test_known_keys_work_while_the_provider_fails(web, provider, fault):
     web.sign_in(provider.token())
     provider.fault = fault

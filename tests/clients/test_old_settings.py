@@ -44,6 +44,7 @@ def test_the_old_flags_are_accepted_and_hidden(command):
     assert "--help" in said and not set(OLD_FLAGS[command]) & set(said.split())
 
 
+@pytest.mark.slow
 def test_a_server_runs_with_the_old_flags_and_warns(own_server):
     server, cluster_key = own_server, "c1" * 32
     server.disk_count, server.segment_size, server.secret_key = 1, "16MiB", "a-secret-from-a-flag"
@@ -137,6 +138,7 @@ def test_a_request_to_delete_a_kms_key_needs_only_its_name(store):
     assert answer.status == 200 and json.loads(answer.body)["state"] == "pending-deletion", answer
 
 
+@pytest.mark.slow
 def test_metrics_have_their_old_labels(own_server):
     own_server.disk_count = 1
     page = http_answer(f"{own_server.start().admin.url}/metrics")[1]

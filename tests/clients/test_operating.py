@@ -61,6 +61,7 @@ def test_the_status_check_fails_while_a_node_is_down(own_cluster):
     assert len(down) == 1 and victim["name"] in down[0]
 
 
+@pytest.mark.slow
 def test_a_full_disk_is_reported_and_used_again_when_it_has_space(small_device, own_server):
     own_server.disks()[5].symlink_to(small_device)
     server = own_server.start()

@@ -130,6 +130,7 @@ def test_a_failed_condition_is_reported_before_a_full_quota(store, s3, bucket):
         s3.put_object(**at, Body=body, IfNoneMatch="*")
 
 
+@pytest.mark.slow
 def test_64_writers_over_several_shards_never_pass_a_quota_by_a_byte(store, bucket_names):
     account, most = new_account(store), 2_000_003
     clients = [account.client(store, gateway=number, max_pool_connections=64) for number in range(2)]

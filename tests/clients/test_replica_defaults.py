@@ -78,6 +78,7 @@ def backup(store):
     made.s3.delete_bucket_replication(Bucket=made.source)
 
 
+@pytest.mark.slow
 def test_a_locked_backup_bucket_refuses_the_delete_of_a_replica(store, backup):
     s3 = backup.s3
     assert backup.replicated("before") == (None, None)
@@ -103,6 +104,7 @@ def test_a_locked_backup_bucket_refuses_the_delete_of_a_replica(store, backup):
     assert not is_equal(store, backup.source)
 
 
+@pytest.mark.slow
 def test_replicas_of_every_size_are_encrypted_and_keep_etag_checksums_and_parts(store, backup):
     s3 = backup.s3
     encrypt(s3, backup.destination)

@@ -25,6 +25,7 @@ def new_kms_key(store):
     return AdminCli(store).call("kms", "create", f"key-{secrets.token_hex(6)}")
 
 
+@pytest.mark.slow
 def test_another_account_has_exactly_the_rights_that_the_policy_gives(store, pair):
     pair.allow("s3:ReplicateObject", prefix="in")
     pair.replicate(DeleteMarkerReplication=ON)
@@ -152,6 +153,7 @@ def test_a_destination_that_blocks_public_acls_takes_no_public_replica(store, pa
     pair.wait_for_replica("shared")
 
 
+@pytest.mark.slow
 def test_a_replica_gets_the_kms_key_of_the_rule_once_the_destination_may_use_it(store, pair):
     key = new_kms_key(store)
     pair.allow("s3:ReplicateObject")
@@ -180,6 +182,7 @@ def test_a_rule_cannot_decrypt_an_object_whose_key_is_closed_to_the_owner_of_the
     wait_for_failures(store, pair.source, closed="SrcKmsKeyNotFound")
 
 
+@pytest.mark.slow
 def test_a_region_that_encrypts_everything_takes_only_encrypted_replicas(own_regions):
     east, west = own_regions.east, own_regions.west
     assert west.stop() == 0

@@ -83,6 +83,7 @@ def test_a_thousand_rules_are_accepted(s3, versioned):
 
 
 @pytest.mark.client("awscli")
+@pytest.mark.slow
 def test_awscli_sets_reads_and_deletes_rules(store, s3, versioned):
     source, destination = versioned(), versioned()
 
@@ -246,6 +247,7 @@ def test_two_buckets_replicate_both_ways_and_a_replica_goes_no_further(store, s3
     assert keys_of(store, three) == ["from two"]
 
 
+@pytest.mark.slow
 def test_an_arn_means_a_local_bucket_first_and_otherwise_the_one_in_the_linked_region(own_regions):
     east, west = own_regions.link().east.s3(), own_regions.west.s3()
     for name in ("photos", "archive"):
@@ -266,6 +268,7 @@ def test_an_arn_means_a_local_bucket_first_and_otherwise_the_one_in_the_linked_r
         set_rules(east, "photos", rule("photos"))
 
 
+@pytest.mark.slow
 def test_a_rule_can_be_edited_while_its_destination_is_away_and_loses_no_waiting_version(own_regions):
     east, west = own_regions.link().east.s3(), own_regions.west.s3()
     own_regions.replicate("photos")

@@ -47,6 +47,7 @@ def metric(admin, name):
     return float(found[1]) if found else 0
 
 
+@pytest.mark.slow
 def test_a_server_ships_small_hot_and_large_objects_and_goes_on_after_a_crash(own_server):
     own_server.disk_count = 1
     server = own_server.start()
@@ -64,6 +65,7 @@ def test_a_server_ships_small_hot_and_large_objects_and_goes_on_after_a_crash(ow
     assert not re.findall(".*(?:ERROR|did not stop in time).*", server.logs())
 
 
+@pytest.mark.slow
 def test_refused_versions_are_set_aside_shown_and_retried(own_server):
     own_server.disk_count = 1
     server = own_server.start()

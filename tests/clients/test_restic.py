@@ -23,6 +23,7 @@ def files(tmp_path):
 
 
 @pytest.mark.client("restic")
+@pytest.mark.slow
 def test_a_repository_is_filled_restored_and_pruned(store, s3, files, tmp_path, bucket_names):
     bucket = bucket_names()
     restic = Restic(store, tmp_path, bucket)

@@ -88,6 +88,7 @@ def test_a_bucket_with_an_object_cannot_be_deleted(client, bucket, s3, write_fil
     assert s3.head_object(Bucket=bucket, Key="object")["ContentLength"] == 10
 
 
+@pytest.mark.slow
 def test_awkward_keys_are_stored_under_exactly_their_names(client, bucket, s3, write_file, tmp_path):
     keys = {name: key for name, key in AWKWARD_KEYS.items() if name not in client.cannot_name}
     failures = {}

@@ -97,6 +97,7 @@ def test_a_query_needs_the_right_and_the_key_of_a_download(store, s3, bucket, at
         select(s3, **at, **OTHER_CUSTOMER)
 
 
+@pytest.mark.slow
 def test_queries_share_the_memory_and_end_when_their_clients_leave(own_server):
     own_server.extra = ["--select-memory", "8MiB"]
     server = own_server.start()
@@ -130,6 +131,7 @@ def test_queries_share_the_memory_and_end_when_their_clients_leave(own_server):
     assert usage["reads"] == 2 and 0 < usage["sent_bytes"] < 2000
 
 
+@pytest.mark.slow
 def test_the_query_of_the_manual_works(store, bucket, tmp_path):
     environment = store.environment(HOME=str(tmp_path), PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
     environment["AWS_ENDPOINT_URL"] = store.endpoint

@@ -237,6 +237,7 @@ def test_boto3_renews_the_credentials_of_a_role_by_itself(tenant, tmp_path, monk
     assert code_of(s3.list_buckets) is None
 
 
+@pytest.mark.slow
 def test_the_manual_makes_a_group_and_a_role_with_awscli(tenant, tmp_path):
     keys = {"AWS_ACCESS_KEY_ID": tenant.account.access_key, "AWS_SECRET_ACCESS_KEY": tenant.account.secret_key}
     environment = admin_environment(tenant.store) | tenant.store.environment(HOME=str(tmp_path)) | keys

@@ -170,6 +170,7 @@ def test_the_boto3_resource_api_reads_and_writes_bucket_tags(store, bucket):
 
 
 @pytest.mark.client("awscli")
+@pytest.mark.slow
 def test_awscli_tags_objects(store, s3, bucket):
     s3.put_object(Bucket=bucket, Key="object", Body=b"1")
 

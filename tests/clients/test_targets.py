@@ -113,6 +113,7 @@ def test_a_connection_that_was_closed_while_idle_is_replaced_and_the_test_event_
     assert [message["Bucket"] for message in redis.messages("idle")] == ["idle-1", "idle-2"]
 
 
+@pytest.mark.slow
 def test_waiting_events_are_delivered_to_a_changed_endpoint_and_a_target_in_use_stays(server, redis):
     s3, account = server.s3(), AdminCli(server).account()
     arn = target(server, "add", "moved", "--redis", f":old@127.0.0.1:{free_port()}", "--key", "moved")["arn"]
@@ -159,6 +160,7 @@ def test_wrong_settings_are_refused_and_change_nothing(server, tmp_path):
     assert target(server, "list") == before
 
 
+@pytest.mark.slow
 def test_targets_wait_for_the_end_of_an_upgrade(own_server):
     restore(own_server, FOLDER / "format-1")
     with pytest.raises(Refused, match="finished upgrade"):

@@ -106,6 +106,7 @@ def test_the_scrub_finds_a_changed_byte_and_keeps_its_budget_across_a_restart(si
     assert site.losses() == {"c": "damaged"}
 
 
+@pytest.mark.slow
 def test_a_bucket_that_would_expire_or_lock_the_data_is_refused(site, bucket_names):
     expire(site, site.bucket)
     assert "rule 'tidy' deletes" in site.refusal("add", "cold", "--url", site.url, "--bucket", site.bucket)

@@ -47,6 +47,7 @@ MIB = 1 << 20
 VERSIONED = {"VersioningConfiguration": {"Status": "Enabled"}}
 
 
+@pytest.mark.slow
 def test_moved_objects_read_as_before_and_the_tier_sees_neither_keys_nor_bytes(site):
     site.add()
     s3, text = site.s3, b"plain words " * 12_000
@@ -138,6 +139,7 @@ def test_an_archived_object_is_readable_only_while_it_is_restored(site):
     assert_archived()
 
 
+@pytest.mark.slow
 def test_a_restored_copy_outlives_its_date_while_the_tier_is_down_or_has_lost_the_object(site):
     site.add("--archive")
     site.move("cat")
@@ -163,6 +165,7 @@ def test_a_restored_copy_outlives_its_date_while_the_tier_is_down_or_has_lost_th
     assert site.read("cat") == BODY
 
 
+@pytest.mark.slow
 def test_missing_changed_and_swapped_objects_give_errors_and_an_alarm_with_the_key(site):
     site.add()
     site.move("first.jpg")
@@ -194,6 +197,7 @@ def test_missing_changed_and_swapped_objects_give_errors_and_an_alarm_with_the_k
     assert site.losses("--read") == {}
 
 
+@pytest.mark.slow
 def test_a_wrong_tier_is_refused_with_the_reason_and_leaves_nothing(site):
     def refusal(*flags, name="cold", url=site.url, bucket=site.bucket, **variables):
         return site.refusal("add", name, "--url", url, "--bucket", bucket, *flags, **variables)

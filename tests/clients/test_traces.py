@@ -100,6 +100,7 @@ def test_a_server_begins_traces_of_its_own_and_sends_them_over_tls(own_server, t
     assert "cannot send traces" not in server.logs()
 
 
+@pytest.mark.slow
 def test_a_silent_receiver_delays_no_request_and_lost_spans_are_counted(own_server):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         own_server.disk_count = 1

@@ -116,6 +116,7 @@ def test_the_recipe_of_the_manual_gives_a_key_that_is_rotated_shared_and_cached(
         assert read(own_server.start().s3(), "old") == "ServiceUnavailable", "the disks and the cluster key are enough"
 
 
+@pytest.mark.slow
 def test_a_sealed_service_fails_only_its_own_keys_and_a_denied_key_locks_its_objects(vault, server, name):
     s3, token = server.s3(), vault.token(name)
     vault.connect(server, name, *SHORT_CACHE, secret=token)
@@ -208,6 +209,7 @@ def test_an_approle_logs_in_again_when_its_token_is_revoked(vault, server, name)
     put(server.s3(), name)
 
 
+@pytest.mark.slow
 def test_a_rotation_frees_old_objects_from_the_old_key_of_the_service(vault, server, name):
     s3, admin = server.s3(), AdminCli(server)
     vault.connect(server, name, *SHORT_CACHE)

@@ -27,6 +27,7 @@ def test_an_unknown_header_is_ignored(store, s3, bucket):
 
 
 @pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="needs a server of its own")
+@pytest.mark.slow
 def test_an_unknown_header_is_counted_each_time_and_logged_once(own_server):
     server = own_server.start()
     for name in ("x-amz-tomorrow", "x-amz-tomorrow", "x-amz-next-year", "x-amz-tomorrow", "x-other"):

@@ -80,6 +80,7 @@ def assert_broken_off(answer):
         answer.read()
 
 
+@pytest.mark.slow
 def test_an_unread_answer_to_a_stranger_holds_only_the_share_of_strangers(server, unread):
     first = unread(delete(server, "private", OVERLONG_KEYS))
     assert first.status == 200 and first.length > 12_000_000
@@ -93,6 +94,7 @@ def test_an_unread_answer_to_a_stranger_holds_only_the_share_of_strangers(server
     assert second.read().count(b"<Error>") == len(OVERLONG_KEYS)
 
 
+@pytest.mark.slow
 def test_a_delete_and_a_listing_wait_for_the_memory_of_an_unread_answer_and_small_answers_do_not(server, unread):
     s3, sign = server.s3(), server.signer().sign
     first = unread(sign(delete(server, "private", OVERLONG_KEYS)))

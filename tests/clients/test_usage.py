@@ -148,6 +148,7 @@ def test_parallel_uploads_that_outlast_the_timeout_of_boto3_succeed(slowed):
     assert usage_counts(slowed.store, "root", "photos")["received_bytes"] == 20 << 20
 
 
+@pytest.mark.slow
 def test_documents_are_never_slowed(slowed):
     keys = [f"{number}{'é' * 500}" for number in range(500)]
     for key in keys[:130]:
@@ -157,6 +158,7 @@ def test_documents_are_never_slowed(slowed):
     assert metric_sum(slowed.store, "cairn_s3_slowed_bytes_total") == 0
 
 
+@pytest.mark.slow
 def test_a_file_that_arrives_with_the_fields_of_its_form_is_slowed(slowed):
     form = slowed.s3.generate_presigned_post(slowed.bucket, "posted")
     fields, began = form["fields"] | {"file": ("a", bytes(32 << 10))}, time.monotonic()
@@ -164,6 +166,7 @@ def test_a_file_that_arrives_with_the_fields_of_its_form_is_slowed(slowed):
     assert time.monotonic() - began > 1.9, "three seconds of bytes, of which one was saved up"
 
 
+@pytest.mark.slow
 def test_a_slowed_upload_whose_client_has_left_does_not_replace_a_newer_object(slowed):
     at = {"Bucket": slowed.bucket, "Key": "file"}
     url = slowed.s3.generate_presigned_url("put_object", at)
@@ -174,6 +177,7 @@ def test_a_slowed_upload_whose_client_has_left_does_not_replace_a_newer_object(s
     assert slowed.s3.head_object(**at)["ContentLength"] == 3
 
 
+@pytest.mark.slow
 def test_the_first_download_after_a_restart_is_slowed(slowed):
     at = {"Bucket": slowed.bucket, "Key": "file"}
     slowed.s3.put_object(**at, Body=bytes(512 << 10))
@@ -221,12 +225,14 @@ def test_the_usage_of_a_deleted_account_keeps_its_name_and_ids(own_server):
     assert admin.call("usage", "--account", "nobody") == {"usage": []}
 
 
+@pytest.mark.slow
 def test_a_signed_request_that_cannot_be_parsed_uses_the_limit(slowed):
     slowed.admin("limit", "set", "--requests", "1")
     codes = {code_of(slowed.s3.list_objects_v2, Bucket=slowed.bucket, EncodingType="x") for _ in range(10)}
     assert codes == {"InvalidArgument", "SlowDown"}
 
 
+@pytest.mark.slow
 def test_iam_and_sts_count_for_the_signer_and_a_session_for_the_account_of_its_role(own_server):
     store = own_server.start()
     host, guest = Tenant(store), Tenant(store)
@@ -252,6 +258,7 @@ def test_iam_and_sts_count_for_the_signer_and_a_session_for_the_account_of_its_r
         limited.admin("limit", "unset")
 
 
+@pytest.mark.slow
 def test_a_report_ends_quietly_when_its_reader_has_left(own_server):
     environment = admin_key_environment(own_server.start())
     reader, writer = os.pipe()

@@ -65,6 +65,7 @@ def test_mc_mirror_follows_a_bucket(store, s3, bucket, tmp_path):
         wait_until(lambda: "to/old" not in keys_of(s3, bucket), "the old object is removed")
 
 
+@pytest.mark.slow
 def test_a_watch_needs_its_right_and_ends_with_it(store, tenant):
     assert watch(store, tenant.bucket, tenant.user("reader", allow(["s3:List*", "s3:Get*"]))).status == 403
     with watch(store, tenant.bucket, tenant.user("watcher", allow("s3:ListenBucketNotification"))) as answer:

@@ -241,6 +241,7 @@ def test_bad_domains_are_refused_and_concurrent_ones_are_all_kept(server, site):
     ] == hosts
 
 
+@pytest.mark.slow
 def test_the_manual_makes_a_site_with_its_own_domain_which_survives_a_restart_with_tls(own_server, tmp_path):
     own_server.disk_count = 1
     server = with_website_port(own_server)

@@ -1,20 +1,30 @@
 """Puts each test into exactly one part. `make test` runs the part `core`, and `make test-all` runs every part
 but `hadoop`.
 
-A new test needs no entry here: `part_of` goes by its folder, marks, fixtures and parameters. The tables hold the
+A new test needs no entry here: `part_by_rules` goes by its folder, marks, fixtures and parameters. The tables hold the
 exceptions. An entry is a file, `file::function` or `file::function[case]`. install.py knows each part's tools.
+
+`core` touches every feature once. Tests with the mark `slow`, and most cases of each long table, are in `server` or
+`cluster` instead.
 """
 
+from collections import defaultdict
 from collections.abc import Iterable
 from enum import StrEnum
+from typing import TYPE_CHECKING
 
 import pytest
 
 from .places import CHECKOUT
+from .sample import sample
+
+if TYPE_CHECKING:
+    from bad_inputs.table import Case
 
 
 class Part(StrEnum):
     CORE = "core"
+    SERVER = "server"
     CLUSTER = "cluster"
     REGIONS = "regions"
     MIGRATION = "migration"
@@ -43,6 +53,9 @@ CORE_SCENARIOS = {
     "test_migrate_job.py::test_the_commands_of_the_manual_move_a_bucket_between_two_servers",
     "test_migrate_core.py",
     "test_console_first_visit.py",
+    "test_console_access_views.py::test_a_viewer_sees_every_page_and_no_button_that_changes_something",
+    "test_console_settings.py::test_encryption_is_set_changed_and_removed",
+    "test_console_verdict.py::test_data_is_called_safe_only_if_every_figure_says_so",
     "test_oss_website.py::test_visitors_get_the_index_and_the_error_page_and_signers_get_the_api",
     "test_oss_acl.py::test_an_application_creates_a_public_bucket[server]",
     "test_oss_policy.py::test_roles_and_sessions_take_ram_policies[server]",
@@ -67,6 +80,15 @@ CORE_SCENARIOS = {
     "test_oss_lifecycle.py::test_rules_of_s3_survive_being_written_back_through_oss[server]",
     "test_regions.py::test_later_changes_follow_in_both_directions",
     "test_failover.py::test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_returns",
+}
+
+# How many cases of a function `core` keeps. `group_of` has the exceptions.
+CASES_IN_CORE = 2
+# Tables that `core` does not sample, because each case guards a promise or a reference of its own.
+WHOLE_TABLES = {
+    "test_bad_inputs.py::test_every_test_that_the_table_refers_to_exists",
+    "test_old_settings.py",
+    "test_surface.py",
 }
 
 # The core of S3. These tests are in `core` with both kinds of store.
@@ -140,6 +162,7 @@ NEED_MINIO_AND_SEAWEEDFS = {"test_peers_run.py"}
 
 TABLES = (
     CORE_SCENARIOS,
+    WHOLE_TABLES,
     CORE_ON_A_CLUSTER,
     NEED_IMAGES_OR_EMULATION,
     NEED_PROMETHEUS,
@@ -154,8 +177,31 @@ TABLES = (
 )
 
 
-def part_of(test: pytest.Function) -> Part:
-    """Returns the part of a test. The first rule that applies decides."""
+def parts_of_cases(cases: list[pytest.Function]) -> list[Part]:
+    """Takes all cases of one test function, and returns the part of each."""
+    parts = {case.name: part_by_rules(case) for case in cases}
+    groups = defaultdict(list)
+    for case in cases:
+        if parts[case.name] is Part.CORE and not names_of(case) & (CORE_SCENARIOS | WHOLE_TABLES):
+            groups[group_of(case)].append(case)
+    for group, members in groups.items():
+        kept = sample((case.name for case in members), 1 if group else CASES_IN_CORE)
+        parts |= {case.name: part_beside_core(case) for case in members if case.name not in kept}
+    return [parts[case.name] for case in cases]
+
+
+def group_of(case: pytest.Function) -> tuple[str, ...]:
+    """Returns the group of a case within its table, or an empty tuple. `core` keeps one case of each group: one on the
+    cluster, one for each client, and one for each row of the bad inputs."""
+    cluster = ["cluster"] if is_on_a_cluster(case) else []
+    bad = bad_input_of(case)
+    row = [f"row{bad.row}"] if bad else []
+    clients = clients_of(case) if "client" in parameters_of(case) else []
+    return (*cluster, *row, *clients)
+
+
+def part_by_rules(test: pytest.Function) -> Part:
+    """Returns the part of a test before the tables are sampled. The first rule that applies decides."""
     names, marks = names_of(test), {mark.name for mark in test.iter_markers()}
     if test.path.is_relative_to(CONSOLE):
         return Part.CORE if names & CORE_SCENARIOS else Part.CONSOLE
@@ -181,9 +227,18 @@ def part_of(test: pytest.Function) -> Part:
         return Part.FLOODS
     if names & ABOUT_REGIONS:
         return Part.REGIONS
-    if (kind_of(test) == "cluster" or "own_cluster" in names) and not names & CORE_ON_A_CLUSTER:
+    if is_on_a_cluster(test) and not names & CORE_ON_A_CLUSTER:
         return Part.CLUSTER
-    return Part.CORE
+    return part_beside_core(test) if "slow" in marks else Part.CORE
+
+
+def part_beside_core(test: pytest.Function) -> Part:
+    """Returns the part of a test that `core` leaves out to save time."""
+    return Part.CLUSTER if is_on_a_cluster(test) else Part.SERVER
+
+
+def is_on_a_cluster(test: pytest.Function) -> bool:
+    return kind_of(test) == "cluster" or "own_cluster" in test.fixturenames
 
 
 def names_of(test: pytest.Function) -> set[str]:
@@ -193,8 +248,13 @@ def names_of(test: pytest.Function) -> set[str]:
 
 
 def is_bad_oss_request(test: pytest.Function) -> bool:
-    bad = parameters_of(test).get("bad")
-    return test.path.name == "test_bad_inputs.py" and bad is not None and bad.is_oss()
+    bad = bad_input_of(test)
+    return bad is not None and bad.is_oss()
+
+
+def bad_input_of(test: pytest.Function) -> "Case | None":
+    """Returns the entry of the table of bad inputs that a test sends."""
+    return parameters_of(test).get("bad") if test.path.name == "test_bad_inputs.py" else None
 
 
 def kind_of(test: pytest.Function) -> str:
@@ -217,6 +277,12 @@ def parameters_of(test: pytest.Function) -> dict:
 def has_every_file(tests: Iterable[pytest.Function]) -> bool:
     """Returns whether these tests come from all test files."""
     return {test.path for test in tests} >= {path for folder in FOLDERS for path in folder.glob("test_*.py")}
+
+
+def files_missing_from_core(parts: list[tuple[str, Part]]) -> list[str]:
+    """Takes the file and the part of each test. Returns the files that have tests in `server`, and none in `core`."""
+    in_core = {file for file, part in parts if part is Part.CORE}
+    return sorted({file for file, part in parts if part is Part.SERVER} - in_core)
 
 
 def unmatched_entries(tests: Iterable[pytest.Function]) -> list[str]:

@@ -8,6 +8,7 @@ pub(super) enum Part {
     /// `cargo doc`, which takes too long for `make check`.
     Rustdoc,
     Core,
+    Server,
     Cluster,
     Regions,
     Migration,
@@ -24,10 +25,11 @@ pub(super) enum Part {
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 14] = [
+    pub(super) const ALL: [Self; 15] = [
         Self::Rust,
         Self::Rustdoc,
         Self::Core,
+        Self::Server,
         Self::Cluster,
         Self::Regions,
         Self::Migration,
@@ -51,6 +53,7 @@ impl Part {
             Self::Rust => "rust",
             Self::Rustdoc => "rustdoc",
             Self::Core => "core",
+            Self::Server => "server",
             Self::Cluster => "cluster",
             Self::Regions => "regions",
             Self::Migration => "migration",
@@ -69,6 +72,11 @@ impl Part {
     /// Returns whether pytest runs the part.
     pub(super) fn is_python(self) -> bool {
         !matches!(self, Self::Rust | Self::Rustdoc)
+    }
+
+    /// Returns whether the part can have load tests. A search for them costs a second start of pytest, about 8 s.
+    pub(super) fn may_have_load_tests(self) -> bool {
+        !matches!(self, Self::Core | Self::Server | Self::Cluster | Self::Regions)
     }
 
     /// Returns whether the part has tests that run the previous release beside this build.
