@@ -81,6 +81,12 @@ impl Throttle {
         state.sharers = sharers.max(1);
     }
 
+    /// Limits the bytes that are booked from now on. Unlike [`Throttle::set`], keeps the bytes that are booked already:
+    /// the sleeping callers of [`Throttle::prepay`] will still send them.
+    pub fn set_bandwidth(&self, bytes_per_second: Option<NonZeroU64>) {
+        self.shared.state.lock().rates.bytes_per_second = bytes_per_second;
+    }
+
     /// Waits until one request with a body of `bytes` may be sent. The wait depends only on the earlier requests and
     /// not on `bytes`, so a request of any size is admitted in the end.
     ///
@@ -126,8 +132,8 @@ impl Throttle {
         let now = self.shared.clock.now();
         let ahead = {
             let mut state = self.shared.state.lock();
-            let seconds = seconds_for(bytes, state.rates.bytes_per_second);
-            state.book(self.priority, seconds, now);
+            let Some(rate) = state.rates.bytes_per_second else { return };
+            state.book(self.priority, seconds_for(bytes, Some(rate)), now);
             state.free_at(self.priority) - now
         };
         if ahead > lead {

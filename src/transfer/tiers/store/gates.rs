@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use cairn_remotes::Breaker;
-use cairn_remotes::throttle::{Rates, Throttle};
+use cairn_remotes::throttle::Throttle;
 use cairn_runtime::Clock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -40,9 +40,8 @@ impl Gates {
     /// Limits this process to an equal share of `bandwidth`. 0 lifts the limit.
     pub(super) fn share_bandwidth(&self, bandwidth: u64, sharers: usize) {
         let share = (bandwidth > 0).then(|| (bandwidth / sharers.max(1) as u64).max(BANDWIDTH_MIN));
-        let rates = Rates { bytes_per_second: share.and_then(NonZeroU64::new), requests_per_second: None };
-        self.outbound.set(rates, 1);
-        self.inbound.set(rates, 1);
+        self.outbound.set_bandwidth(share.and_then(NonZeroU64::new));
+        self.inbound.set_bandwidth(share.and_then(NonZeroU64::new));
         // With more transfers, each would be idle for so long that the server closes its connection.
         let transfers = share.map_or(u64::MAX, |share| share / (BANDWIDTH_MIN / BACKGROUND_CALLS_MAX as u64));
         self.uploads.limit_to(transfers);
@@ -96,6 +95,24 @@ mod tests {
             }
             let millis = (context.clock.now() - began).as_millis();
             assert!((9_900..10_100).contains(&millis), "{millis}");
+        });
+    }
+
+    #[test]
+    fn a_new_share_keeps_the_bytes_that_are_booked_and_no_limit_ends_the_waits() {
+        sim::run(1, |context| async move {
+            let gates = Gates::new(&context.clock, 4);
+            let piece = || gates.outbound.prepay(64 << 10, BANDWIDTH_BURST);
+            let book_pieces = |count| (0..count).for_each(|_| assert!(piece().now_or_never().is_none()));
+            let began = context.clock.now();
+            gates.share_bandwidth(128 << 10, 1);
+            book_pieces(16);
+            gates.share_bandwidth(128 << 10, 2);
+            piece().await;
+            assert_eq!((context.clock.now() - began).as_millis(), 8_975);
+            book_pieces(16);
+            gates.share_bandwidth(0, 2);
+            assert!(piece().now_or_never().is_some());
         });
     }
 
