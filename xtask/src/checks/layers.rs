@@ -11,6 +11,7 @@ use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 use super::verdict;
 use crate::places::Places;
+use crate::tree;
 
 /// The folders that hold crates, from the top layer to the lowest.
 const LAYERS: &[&str] = &[
@@ -106,7 +107,20 @@ pub(crate) fn check(places: &Places) -> Result<()> {
     let metadata = MetadataCommand::new().current_dir(&places.checkout).no_deps().exec()?;
     let checkout = metadata.workspace_root.as_std_path();
     let crates = metadata.workspace_packages().into_iter().map(|package| Crate::of(package, checkout));
-    verdict(&faults(&crates.collect::<Result<Vec<_>>>()?))
+    let mut faults = faults(&crates.collect::<Result<Vec<_>>>()?);
+    faults.extend(strays(checkout)?);
+    verdict(&faults)
+}
+
+/// Returns one message for each crate directly in `src/` that is not a layer. Cargo overlooks one that nothing uses.
+fn strays(checkout: &Path) -> Result<Vec<String>> {
+    let mut folders = tree::list(&checkout.join("src"))?;
+    folders.retain(|folder| folder.join("Cargo.toml").exists() && !LAYERS.iter().any(|layer| folder.ends_with(layer)));
+    Ok(folders.iter().map(|folder| in_no_layer(folder)).collect())
+}
+
+fn in_no_layer(folder: &Path) -> String {
+    format!("{} is in no layer: move it into a folder of src/README.md", folder.display())
 }
 
 /// Returns one message for each violation of the rules.
@@ -114,7 +128,7 @@ fn faults(crates: &[Crate]) -> Vec<String> {
     let mut faults = Vec::new();
     for user in crates {
         if user.depth().is_none() {
-            faults.push(format!("{} is in no layer: move it into a folder of src/README.md", user.folder.display()));
+            faults.push(in_no_layer(&user.folder));
         }
         for dependency in &user.dependencies {
             faults.extend(match crates.iter().find(|used| used.name == dependency.name) {
@@ -224,6 +238,17 @@ mod tests {
     fn a_crate_in_no_layer_fails_the_check() {
         assert_eq!(faults(&[in_folder("src/util")]).len(), 1);
         assert_eq!(faults(&[in_folder("src/basement/util")]).len(), 1);
+    }
+
+    #[test]
+    fn a_crate_directly_in_src_fails_the_check_unless_it_is_a_layer() {
+        let checkout = tempfile::tempdir().unwrap();
+        for name in ["src/gateway", "src/util", "src/data/storage"] {
+            let folder = checkout.path().join(name);
+            std::fs::create_dir_all(&folder).unwrap();
+            std::fs::write(folder.join("Cargo.toml"), "").unwrap();
+        }
+        assert_eq!(strays(checkout.path()).unwrap(), [in_no_layer(&checkout.path().join("src/util"))]);
     }
 
     #[test]
