@@ -141,8 +141,8 @@ def pytest_collection_modifyitems(config, items):
 
 def check_parts(config, items):
     """Fails if harness/parts.py names a test that does not exist, or if the mark `slow` has taken a whole file out of
-    `core`. Checks nothing unless all tests were collected."""
-    if not has_every_file(items) or any("::" in argument for argument in config.args):
+    `core`. Checks nothing unless all tests were collected. An external store has no cases named `[server]`."""
+    if "external" in KINDS or not has_every_file(items) or any("::" in argument for argument in config.args):
         return
     if unmatched := unmatched_entries(items):
         fail_collection(config, f"these entries of harness/parts.py match no test; rename or remove them: {unmatched}")

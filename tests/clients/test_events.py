@@ -379,7 +379,6 @@ def test_a_cut_feed_counts_its_lost_events_and_goes_on(server):
         assert f"up to {lost['changes']} events" in server.admin.command("status").stdout.decode()
 
 
-@pytest.mark.slow
 def test_the_recipe_for_a_webhook_works(server, tmp_path):
     server.s3().create_bucket(Bucket="photos")
     (tmp_path / "token.txt").write_text("secret\n")

@@ -5,7 +5,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from bad_inputs import TABLE
-from harness.parts import CASES_IN_CORE, Part, files_missing_from_core, parts_of_cases
+from harness.parts import CASES_IN_CORE, WHOLE_ROWS, Part, files_missing_from_core, parts_of_cases
 from harness.sample import sample
 
 NAMES = [f"case-{number}" for number in range(100)]
@@ -60,9 +60,26 @@ def test_each_client_of_core_keeps_one_case():
     assert sorted(case["client"] for case in in_core(tests)) == ["boto3", "rclone"]
 
 
-def test_each_row_of_the_bad_inputs_keeps_one_case():
+def test_each_row_of_the_bad_inputs_keeps_one_case_or_stays_whole():
     tests = cases([{"store": "server", "bad": bad} for bad in TABLE], file="test_bad_inputs.py")
-    assert sorted(case["bad"].row for case in in_core(tests)) == sorted({bad.row for bad in TABLE if not bad.is_oss()})
+    kept = Counter(case["bad"].row for case in in_core(tests))
+    rows = Counter(bad.row for bad in TABLE if not bad.is_oss())
+    assert kept == {row: count if row in WHOLE_ROWS else 1 for row, count in rows.items()}
+
+
+def test_the_plainest_refusals_of_strangers_are_in_core():
+    tests = cases([{"store": "server", "bad": bad} for bad in TABLE], file="test_bad_inputs.py")
+    assert {"anonymous_read", "anonymous_put", "wrong_secret"} <= {case["bad"].name for case in in_core(tests)}
+
+
+def test_the_table_of_a_guard_is_sampled_only_on_the_cluster():
+    parameters = [{"store": "server"}, {"store": "cluster"}] * 20
+    tests = cases(parameters, file="test_guards.py", function="test_a_new_deny_stops_the_operation")
+    assert Counter(case["store"] for case in in_core(tests)) == {"server": 20, "cluster": 1}
+
+
+def test_a_load_test_in_a_file_of_scenarios_stays_out_of_core():
+    assert parts_of_cases(cases([{}], marks=["alone"], file="test_migrate_core.py")) == [Part.FLOODS]
 
 
 def test_a_slow_test_leaves_core():

@@ -131,7 +131,6 @@ def test_queries_share_the_memory_and_end_when_their_clients_leave(own_server):
     assert usage["reads"] == 2 and 0 < usage["sent_bytes"] < 2000
 
 
-@pytest.mark.slow
 def test_the_query_of_the_manual_works(store, bucket, tmp_path):
     environment = store.environment(HOME=str(tmp_path), PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
     environment["AWS_ENDPOINT_URL"] = store.endpoint

@@ -4,7 +4,7 @@ but `hadoop`.
 A new test needs no entry here: `part_by_rules` goes by its folder, marks, fixtures and parameters. The tables hold the
 exceptions. An entry is a file, `file::function` or `file::function[case]`. install.py knows each part's tools.
 
-`core` touches every feature once. Tests with the mark `slow`, and most cases of each long table, are in `server` or
+`core` touches each main feature. Tests with the mark `slow`, and most cases of each long table, are in `server` or
 `cluster` instead.
 """
 
@@ -93,12 +93,20 @@ CORE_SCENARIOS = {
 
 # How many cases of a function `core` keeps. `group_of` has the exceptions.
 CASES_IN_CORE = 2
-# Tables that `core` does not sample, because each case guards a promise or a reference of its own.
+# Tables that `core` samples only on the cluster, because each case checks a guard, a promise or a reference of its own.
 WHOLE_TABLES = {
     "test_bad_inputs.py::test_every_test_that_the_table_refers_to_exists",
+    "test_guards.py::test_a_new_deny_stops_the_operation",
+    "test_guards.py::test_a_new_version_gets_the_default_retention",
+    "test_object_lock.py::test_a_locked_version_cannot_be_deleted_but_a_delete_marker_can_hide_it",
     "test_old_settings.py",
+    "test_post_forms.py::test_a_bad_form_gets_its_error_and_stores_nothing",
+    "test_service_model.py::test_every_name_listed_as_read_is_read_somewhere",
     "test_surface.py",
 }
+# The same for rows of the bad inputs: missing, wrong and expired signatures (1 to 42), policies (66, 96, 97), object
+# lock (95) and blocked public access (104).
+WHOLE_ROWS = {1, 2, 3, 12, 38, 42, 66, 95, 96, 97, 104}
 
 # The core of S3. These tests are in `core` with both kinds of store.
 CORE_ON_A_CLUSTER = {
@@ -191,12 +199,26 @@ def parts_of_cases(cases: list[pytest.Function]) -> list[Part]:
     parts = {case.name: part_by_rules(case) for case in cases}
     groups = defaultdict(list)
     for case in cases:
-        if parts[case.name] is Part.CORE and not names_of(case) & (CORE_SCENARIOS | WHOLE_TABLES):
+        if parts[case.name] is Part.CORE and is_sampled(case):
             groups[group_of(case)].append(case)
     for group, members in groups.items():
         kept = sample((case.name for case in members), 1 if group else CASES_IN_CORE)
         parts |= {case.name: part_beside_core(case) for case in members if case.name not in kept}
     return [parts[case.name] for case in cases]
+
+
+def is_sampled(case: pytest.Function) -> bool:
+    """Returns whether `core` keeps this case only if the sample of its table has it."""
+    if is_core_scenario(case):
+        return False
+    bad = bad_input_of(case)
+    is_whole = names_of(case) & WHOLE_TABLES or (bad and bad.row in WHOLE_ROWS)
+    return is_on_a_cluster(case) or not is_whole
+
+
+def is_core_scenario(test: pytest.Function) -> bool:
+    """Leaves out the load tests of a listed file, because `core` always runs two tests at once."""
+    return bool(names_of(test) & CORE_SCENARIOS) and not any(test.iter_markers("alone"))
 
 
 def group_of(case: pytest.Function) -> tuple[str, ...]:
@@ -213,11 +235,11 @@ def part_by_rules(test: pytest.Function) -> Part:
     """Returns the part of a test before the tables are sampled. The first rule that applies decides."""
     names, marks = names_of(test), {mark.name for mark in test.iter_markers()}
     if test.path.is_relative_to(CONSOLE):
-        return Part.CORE if names & CORE_SCENARIOS else Part.CONSOLE
+        return Part.CORE if is_core_scenario(test) else Part.CONSOLE
     if test.path.is_relative_to(MIGRATION) or names & NEED_MINIO_AND_SEAWEEDFS:
-        return Part.CORE if names & CORE_SCENARIOS else Part.MIGRATION
+        return Part.CORE if is_core_scenario(test) else Part.MIGRATION
     if test.path.is_relative_to(OSS) or is_bad_oss_request(test):
-        return Part.CORE if names & CORE_SCENARIOS else Part.OSS
+        return Part.CORE if is_core_scenario(test) else Part.OSS
     if test.path.is_relative_to(HADOOP):
         return Part.HADOOP
     if "kubernetes" in marks:
@@ -228,7 +250,7 @@ def part_by_rules(test: pytest.Function) -> Part:
         return Part.SDKS
     if names & ABOUT_BROKERS:
         return Part.BROKERS
-    if names & CORE_SCENARIOS:
+    if is_core_scenario(test):
         return Part.CORE
     if "faults" in marks or test.path.is_relative_to(CHAOS) or names & WAIT_FOR_A_SILENT_SERVER:
         return Part.FAULTS
