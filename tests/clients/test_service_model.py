@@ -13,7 +13,8 @@ from pathlib import Path
 import botocore.session
 import pytest
 
-SOURCE = Path(__file__).parents[2] / "src" / "protocol" / "s3"
+ALL_SOURCES = Path(__file__).parents[2] / "src"
+SOURCE = ALL_SOURCES / "protocol" / "s3"
 NAMES = SOURCE / "names.rs"
 HEADER_LISTS = ("HEADERS_READ", "HEADERS_HARMLESS", "HEADERS_NOT_BUILT")
 PARAMETER_LISTS = ("PARAMETERS_READ", "PARAMETERS_OF_OBJECT_READS", "SUB_RESOURCES", "PARAMETERS_NOT_BUILT")
@@ -89,7 +90,7 @@ def test_every_parameter_is_read_or_listed_as_not_built():
 
 @pytest.mark.parametrize("listed", ["HEADERS_READ", "PARAMETERS_READ", "PARAMETERS_OF_OBJECT_READS", "SUB_RESOURCES"])
 def test_every_name_listed_as_read_is_read_somewhere(listed):
-    files = [path for path in SOURCE.parent.rglob("*.rs") if path != NAMES and "tests" not in path.parts]
+    files = [path for path in ALL_SOURCES.rglob("*.rs") if path != NAMES and "tests" not in path.parts]
     source = "\n".join(path.read_text().partition("#[cfg(test)]")[0] for path in files)
     # The code refers to these standard headers by constants, so the search for their names would miss them.
     constants = {"content-length", "content-type", "content-encoding", "content-disposition", "content-language"}
