@@ -68,7 +68,7 @@ COMMANDS_OF_PARTS = {
     "bench": {**BROWSER, "rclone": "rclone"},
     "peers": {"ip": "iproute2", "curl": "curl", "openssl": "openssl"},
     "core": {**CLIENTS, **SMALL_BROKERS, **LDAP, **BROWSER},
-    "server": {**CLIENTS, **SMALL_BROKERS, **LDAP, **BROWSER},
+    "server": {**CLIENTS, **SMALL_BROKERS, **LDAP},
     "cluster": CLIENTS,
     "regions": CLIENTS,
     "migration": {
@@ -130,7 +130,7 @@ def main(parts):
     commands = {command: package for part in parts for command, package in COMMANDS_OF_PARTS[part].items()}
     failed = install_debian_packages(commands)
     # Compiling mc would take too long for `core`.
-    failed += install_mc() if {"core", "server"} & set(parts) and shutil.which("micromamba") else []
+    failed += install_mc() if {"core", "server", "cluster"} & set(parts) and shutil.which("micromamba") else []
     failed += install_sdks() if "sdks" in parts else []
     failed += install_oss_sdks() if "oss" in parts else []
     if {"check", "console"} & set(parts) and shutil.which("npm"):

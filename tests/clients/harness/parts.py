@@ -70,6 +70,15 @@ CORE_SCENARIOS = {
     "test_oss_mirror.py::test_the_origin_is_asked_once_and_without_the_range",
     "test_oss_referer.py::test_truncate_path_hides_the_path_from_the_patterns",
     "test_oss_settings.py::test_cors_rules_answer_preflights_and_are_shown_in_both_dialects[server]",
+    "test_oss_buckets.py::test_the_statistics_count_objects_uploads_and_classes[server]",
+    "test_oss_buckets.py::test_buckets_are_created_described_listed_and_deleted[server-v4]",
+    "test_oss_replication.py::test_rules_are_added_and_removed_singly_and_read_back_as_written[server]",
+    "test_listing.py::test_more_than_a_thousand_keys_come_in_pages[server]",
+    "test_encryption.py::test_a_disabled_kms_key_is_unusable_until_it_is_enabled[server]",
+    "test_detours.py::test_random_calls_get_around_no_deny",
+    "test_cluster_key.py::test_the_old_key_opens_nothing_that_is_written_after_a_rotation",
+    "test_rehearsal.py::test_a_restored_rehearsal_stays_one_after_every_restore",
+    "test_healing.py::test_a_disk_is_drained_and_removed_without_a_loss",
     "test_clock.py::test_a_jump_of_a_running_server_deletes_nothing_and_ends_when_the_clock_returns",
     "test_doubts.py::test_events_and_deleting_jobs_wait_for_the_end_of_a_restore",
     "test_faults.py::test_two_dead_storage_nodes_of_six_do_no_harm_and_three_cause_503",
@@ -89,6 +98,7 @@ CORE_SCENARIOS = {
     "test_oss_lifecycle.py::test_rules_of_s3_survive_being_written_back_through_oss[server]",
     "test_regions.py::test_later_changes_follow_in_both_directions",
     "test_failover.py::test_a_lost_region_is_taken_over_and_delivers_its_stranded_versions_when_it_returns",
+    "test_failover.py::test_a_bucket_of_a_carried_account_gets_a_rule_when_it_moves_back",
 }
 
 # How many cases of a function `core` keeps. `group_of` has the exceptions.
@@ -217,7 +227,7 @@ def is_sampled(case: pytest.Function) -> bool:
 
 
 def is_core_scenario(test: pytest.Function) -> bool:
-    """Leaves out the load tests of a listed file, because `core` always runs two tests at once."""
+    """Leaves out the load tests of a listed file, because `core` always runs several tests at once."""
     return bool(names_of(test) & CORE_SCENARIOS) and not any(test.iter_markers("alone"))
 
 
