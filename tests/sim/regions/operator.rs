@@ -54,13 +54,16 @@ pub(super) struct Operator<'a> {
     regions_started: usize,
     /// When the bucket was paired. The reports since then must cover all that the bucket held.
     paired: Instant,
+    /// Whether the last handover has accepted differences. The standby may then still owe versions to the writer.
+    has_accepted: bool,
 }
 
 impl<'a> Operator<'a> {
     /// Starts a second region, and pairs the bucket with it.
     pub(super) async fn start(world: &'a SimWorld, stage: &'a Stage, random: Random) -> Self {
         let standby = Arc::new(Region::start(world, "region-1").await);
-        let mut operator = Self { world, stage, random, standby, regions_started: 2, paired: now() };
+        let mut operator =
+            Self { world, stage, random, standby, regions_started: 2, paired: now(), has_accepted: false };
         operator.pair().await;
         operator
     }
@@ -115,6 +118,7 @@ impl<'a> Operator<'a> {
         let options = RuleOptions { existing: true, deletes: self.stage.replicates_deletes, ..RuleOptions::default() };
         let enable = EnableReplication { route: self.route(), mode: ReplicationMode::OneWriter, options };
         self.paired = now();
+        self.has_accepted = false;
         writer.administer(enable).await.unwrap();
     }
 
@@ -164,11 +168,24 @@ impl<'a> Operator<'a> {
         log(format!("handed over, with these versions accepted: {:?}", handed_over.accepted_versions));
         if handed_over.accepted == 0 && !handed_over.leaves_data {
             self.check_delivered("nothing was lost", now()).await;
-            let (here, there) = (Listing::of(&writer).await, Listing::of(&self.standby).await);
-            assert_eq!(here.current, there.current, "\"nothing was lost\" is untrue: clients now get other versions");
+            self.check_current_versions(&writer).await;
         }
+        self.has_accepted = handed_over.accepted > 0;
         self.send_clients_to_standby();
         Ok(())
+    }
+
+    /// Checks that a plain GET gets the same version in both regions. A key may differ if an earlier handover has left
+    /// one of its versions in the standby region: clients then get an acknowledged write back, and lose nothing.
+    async fn check_current_versions(&self, writer: &Region) {
+        let mut here = Listing::of(writer).await;
+        let mut there = Listing::of(&self.standby).await;
+        if self.has_accepted {
+            let owed = self.stage.ledger.lock().keys_owed(&here, &there);
+            here.current.retain(|version| !owed.contains(&version.key));
+            there.current.retain(|version| !owed.contains(&version.key));
+        }
+        assert_eq!(here.current, there.current, "\"nothing was lost\" is untrue: clients now get other versions");
     }
 
     async fn cut_link(&mut self) {

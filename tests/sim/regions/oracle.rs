@@ -68,6 +68,12 @@ impl Ledger {
         missing.chain(lingering).cloned().collect()
     }
 
+    /// Returns the keys with a version that no client has removed, and that only `standby` has.
+    pub(super) fn keys_owed(&self, writer: &Listing, standby: &Listing) -> BTreeSet<String> {
+        let owed = standby.all.difference(&writer.all).filter(|version| self.kept.contains_key(version));
+        owed.map(|version| version.key.clone()).collect()
+    }
+
     /// Forgets the changes that were lost with a region. `survivor` is the listing of the other region.
     pub(super) fn accept_loss(&mut self, survivor: &Listing) {
         self.kept.retain(|version, _| survivor.all.contains(version));
@@ -100,5 +106,18 @@ fn the_oracle_finds_a_missing_version_and_a_missing_removal_but_no_later_change(
         assert_eq!(ledger.undelivered(&listing, context.clock.now()), []);
         context.clock.sleep(std::time::Duration::from_secs(1)).await;
         assert_eq!(ledger.undelivered(&listing, context.clock.now()), [missing, lingering]);
+    });
+}
+
+#[test]
+fn a_version_that_a_client_has_removed_is_not_owed() {
+    cairn_runtime::sim::run(1, |context| async move {
+        let [in_both, owed, removed] = ["a", "b", "c"].map(|key| Version { key: key.into(), id: "1".into() });
+        let written = Written { body: None, acknowledged: context.clock.now() };
+        let kept = [(in_both.clone(), written.clone()), (owed.clone(), written)].into();
+        let ledger = Ledger { kept, ..Ledger::default() };
+        let writer = Listing { all: [in_both.clone()].into(), ..Listing::default() };
+        let standby = Listing { all: [in_both, owed, removed].into(), ..Listing::default() };
+        assert_eq!(ledger.keys_owed(&writer, &standby), ["b".to_owned()].into());
     });
 }
