@@ -1,7 +1,7 @@
 # The commands of this repository. The logic is in xtask/ (Rust); xtask/bootstrap only finds cargo and a linker for it.
 #
 #   make run     install what is missing, build, run a whole cluster in one process, S3 on 127.0.0.1:9000, console on 9001
-#   make test    install what is missing, run the tests that CI runs: a proof of every feature
+#   make test    install what is missing, run the tests that CI runs: a short test of each main feature
 #   make test-all [ONLY=part] [SEED=n] [FORM=full]   every test, or some parts of them (docs/internals/testing.md)
 #   make check   formatting, lints, layers, licences, documents; changes nothing
 #   make fix     the only command that edits sources: formatting, lint fixes, the code of proto/

@@ -74,6 +74,12 @@ impl Part {
         !matches!(self, Self::Rust | Self::Rustdoc)
     }
 
+    /// Returns the number of pytest workers. Each runs servers or a whole cluster, and more than two of those starve
+    /// each other on two cores. The tests of `core` are light, and wait for much of their time.
+    pub(super) fn workers(self) -> usize {
+        if self == Self::Core { 3 } else { 2 }
+    }
+
     /// Returns whether the part can have load tests. A search for them costs a second start of pytest, about 8 s.
     pub(super) fn may_have_load_tests(self) -> bool {
         !matches!(self, Self::Core | Self::Server | Self::Cluster | Self::Regions)

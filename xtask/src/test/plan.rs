@@ -24,7 +24,7 @@ pub(super) struct Plan {
 /// How much the simulations of the part `rust` run.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Depth {
-    /// Each simulation runs its first seed. The searches for planted bugs are left out.
+    /// Each simulation runs its first seed. The slow proofs are left out.
     OneSeed,
     /// Each simulation runs its usual seeds, and those of whole clusters run some more, from the plan's seed on.
     ManySeeds,

@@ -11,21 +11,29 @@ use super::previous_release;
 use crate::places::Places;
 use crate::stage::Stages;
 use crate::tally::{Runner, Tally, Timing};
-use crate::{check, clients};
+use crate::{check, clients, proto};
 
-/// Number of pytest workers. Each runs servers or a whole cluster, and more of those starve each other on two cores.
-const WORKERS: &str = "2";
 /// The pytest mark of load tests. Nothing runs beside them.
 const ALONE: &str = "alone";
-/// Name filters for the simulations that `make test` leaves out: the searches for planted bugs, the repetition of
-/// the two longest runs, and the long search for a wrong number of failures.
-const SLOW_PROOFS: [&str; 6] = [
+/// Name filters for the Rust tests that `make test` leaves out.
+const SLOW_PROOFS: &[&str] = &[
+    // Searches for planted bugs.
+    "detects_",
+    // These repeat a run to compare two logs. The test `one_seed_gives_one_log` stays.
+    "one_seed_gives_one_log_",
+    // These compute for about 5 s or more, even with one seed.
+    "a_body_decrypts_to_the_same_bytes_in_pieces_of_any_size",
+    "a_voter_that_stays_away_is_replaced_by_a_free_node",
+    "alternating_growth_and_moves_converges",
     "both_numbers_agree_in_many_maps",
-    "planted_seed::",
-    "one_seed_gives_one_log_of_a_migration",
-    "one_seed_gives_one_log_of_lifecycle",
-    "simulation::planted::",
-    "one_seed_gives_one_log_while_all_disks",
+    "deleted_buckets_are_forgotten_even_while_a_session",
+    "five_nodes_share_nine_shards_evenly",
+    "moves_are_safe_and_terminate_after_any_events",
+    "one_seed_keeps_every_promise_while_all_disks_are_lost",
+    "resuming_gives_same_cells",
+    // These wait 5 s on the real clock.
+    "a_call_on_a_silenced_stream_is_lost_and_the_stream_is_replaced",
+    "a_damaged_index_is_rebuilt_at_the_next_start",
 ];
 /// Name filters for the simulations of whole clusters and regions, which must hold with any seed.
 const WITH_ANY_SEED: [&str; 2] = ["one_seed_keeps_every_promise", "two_regions_keep_every_promise"];
@@ -55,7 +63,9 @@ impl<'a> Run<'a> {
         }
         run.print_summary();
         match (run.tally, run.failed_stages.join("; ")) {
-            (Tally { passed: 0, failed: 0, .. }, _) => bail!("no test has run"),
+            (Tally { passed: 0, failed: 0, .. }, _) => {
+                bail!("no test has run. `make test-all SCENARIO=x` searches the Python tests of all parts")
+            }
             (Tally { failed: 0, .. }, _) => Ok(()),
             (_, stages) if stages.is_empty() => bail!("the tests could not be run"),
             (_, stages) => bail!("tests failed with SEED={} in these stages: {stages}", plan.seed),
@@ -69,7 +79,7 @@ impl<'a> Run<'a> {
             match part {
                 _ if built.without_tools.contains(&part) => self.fail(part.name(), "its tools could not be installed"),
                 Part::Rust => self.rust_tests(&built)?,
-                Part::Rustdoc => self.rustdoc(),
+                Part::Rustdoc => self.check_as_test(part.name(), check::documentation),
                 _ => self.expecting_tests(part.name(), |run| run.python_tests(&built, part))?,
             }
         }
@@ -92,10 +102,9 @@ impl<'a> Run<'a> {
         self.tally += Tally::ONE_FAILURE;
     }
 
-    /// Counts as one test, which passes if `cargo doc` has no warning.
-    fn rustdoc(&mut self) {
-        let name = Part::Rustdoc.name();
-        match self.stages.run(name, || check::documentation(self.places)) {
+    /// Runs a check that takes too long for `make check`, and counts it as one test.
+    fn check_as_test(&mut self, name: &str, check: fn(&Places) -> Result<()>) {
+        match self.stages.run(name, || check(self.places)) {
             Ok(()) => self.tally += Tally { passed: 1, ..Tally::default() },
             Err(error) => self.fail(name, &format!("{error:#}")),
         }
@@ -109,6 +118,7 @@ impl<'a> Run<'a> {
                 self.rust_stage("rust", &mut usual)
             }
             Depth::ManySeeds => {
+                self.check_as_test("rust, code of proto/", proto::check);
                 self.rust_stage("rust", usual.env_remove("CAIRN_SIM_SEED"))?;
                 let seeds = format!("{}..{}", self.plan.seed, self.plan.seed.saturating_add(MORE_SEEDS));
                 let mut more = self.cargo_test(built);
@@ -140,8 +150,12 @@ impl<'a> Run<'a> {
         if part == Part::Kubernetes || self.plan.form == Form::Full {
             return self.stage(part.name(), &mut self.pytest(built, part, None)?, Runner::Pytest);
         }
+        let in_workers = ["--numprocesses", &part.workers().to_string(), "--dist", "loadgroup"];
+        if !part.may_have_load_tests() {
+            return self.stage(part.name(), self.pytest(built, part, None)?.args(in_workers), Runner::Pytest);
+        }
         let mut together = self.pytest(built, part, Some(&format!("not {ALONE}")))?;
-        self.stage(part.name(), together.args(["--numprocesses", WORKERS, "--dist", "loadgroup"]), Runner::Pytest)?;
+        self.stage(part.name(), together.args(in_workers), Runner::Pytest)?;
         let mut alone = self.pytest(built, part, Some(ALONE))?;
         self.stage(&format!("{}, load tests", part.name()), &mut alone, Runner::Pytest)
     }

@@ -12,7 +12,7 @@ use cairn_journal::{
     Journal, JournalOptions, JournalRecord, JournalRecovered, OpenJournalError, RecordPayload, RecordPlace,
     ReplayDepth, ReplayStep, Reserve,
 };
-use cairn_runtime::sim::{CrashPolicy, Random, SimDisk, SimWorld, SurvivingVersion};
+use cairn_runtime::sim::{CrashPolicy, Random, SimDisk, SimWorld, SurvivingVersion, seeds};
 use cairn_runtime::{Context, OnExit};
 
 const SUBSETS_EXACT_MAX: usize = 10;
@@ -290,7 +290,7 @@ fn every_crash_of_a_chosen_script_recovers() {
 
 #[test]
 fn every_crash_of_random_scripts_recovers() {
-    for seed in 100..116 {
+    for seed in seeds(100..116) {
         let script = random_script(&mut Random::new(seed));
         eprintln!("seed {seed}: {script:?}");
         SimWorld::run(seed, |_| async move { crash_everywhere(&Context::current(), &script, seed).await });

@@ -11,7 +11,7 @@ use std::pin::{Pin, pin};
 use std::task::{Context as PollContext, Poll};
 
 use cairn_fragments::{CompactError, FragmentStore, GroupContent, StoreUsage, SweptFloor};
-use cairn_runtime::sim::{CrashPolicy, KvCrash, Random, SimDisk, SimKv, SurvivingVersion};
+use cairn_runtime::sim::{CrashPolicy, KvCrash, Random, SimDisk, SimKv, SurvivingVersion, seeds};
 use cairn_types::{BlobId, FragmentId, GroupId, SessionId};
 
 use crate::support::{assert_reads, blob, clock, fragment, index, open, sim, try_open};
@@ -329,7 +329,7 @@ fn the_store_recovers_from_a_crash_at_every_step_of_a_fixed_script() {
 
 #[test]
 fn the_store_recovers_from_a_crash_at_every_step_of_random_scripts() {
-    for seed in 200..248 {
+    for seed in seeds(200..248) {
         let script = random_script(&mut Random::new(seed));
         eprintln!("seed {seed}: {script:?}");
         sim(seed, || async move { crash_everywhere(&script, seed).await });
