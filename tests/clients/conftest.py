@@ -56,7 +56,7 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "slow: takes over half a second; `make test` leaves it out")
+    config.addinivalue_line("markers", "slow: takes over half a second; in `make test` only if CORE_SCENARIOS names it")
     config.addinivalue_line("markers", "heavy: takes minutes; runs after the fast tests")
     config.addinivalue_line("markers", "faults: kills its own processes and wipes their data")
     config.addinivalue_line("markers", "kubernetes: needs the tools of Kubernetes; runs in one test process")

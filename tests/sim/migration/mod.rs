@@ -253,7 +253,7 @@ fn bodies_that_outlast_a_turn_arrive_while_other_buckets_wait() {
     watch.no_unexpected_errors(1);
 }
 
-/// Begins with another seed, so that `make test` also runs a bucket with versioning.
+/// Begins with a seed whose bucket has versioning.
 #[test]
 fn one_seed_gives_one_log_of_a_migration() {
     for seed in seeds(2..4) {

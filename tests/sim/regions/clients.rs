@@ -64,18 +64,22 @@ impl Client<'_> {
     }
 
     fn take_version(&mut self) -> Option<(Version, Written)> {
-        let kept = &mut self.stage.ledger.lock().kept;
-        let version = kept.keys().nth(self.random.index(kept.len().max(1)))?.clone();
-        kept.remove_entry(&version)
+        let mut ledger = self.stage.ledger.lock();
+        let version = ledger.kept.keys().nth(self.random.index(ledger.kept.len().max(1)))?.clone();
+        ledger.unwanted.insert(version.clone());
+        ledger.kept.remove_entry(&version)
     }
 
-    /// Writes a version under a key of its own, and renames it to `key`. The ledger gets neither name, so only the
-    /// comparison of the current versions judges the result.
+    /// Writes a version under a key of its own, and renames it to `key`. The ledger keeps neither version, so only
+    /// the comparison of the current versions judges the result.
     async fn rename(&mut self, region: &Region, key: &str) {
         let from = format!("draft-{}", self.random.u64());
         let _ = region.s3.put(0, BUCKET, &from, self.body()).await;
         self.pause(PAUSE_MAX_MS).await;
-        let _ = self.stage.writer().s3.rename(0, BUCKET, (&from, key)).await;
+        let answer = self.stage.writer().s3.rename(0, BUCKET, (&from, key)).await;
+        if answer.is_ok_and(|answer| answer.is_success()) {
+            self.stage.ledger.lock().renamed.insert(from);
+        }
     }
 
     /// Adds a new version to the ledger, if its write was acknowledged.

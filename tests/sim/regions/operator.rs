@@ -176,7 +176,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Checks that a plain GET gets the same version in both regions. A key may differ if an earlier handover has left
-    /// one of its versions in the standby region: clients then get an acknowledged write back, and lose nothing.
+    /// its latest version in the standby region: clients then get an acknowledged write back, and lose nothing.
     async fn check_current_versions(&self, writer: &Region) {
         let mut here = Listing::of(writer).await;
         let mut there = Listing::of(&self.standby).await;

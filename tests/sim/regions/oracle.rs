@@ -24,6 +24,8 @@ pub(super) struct Listing {
     pub(super) all: BTreeSet<Version>,
     /// The versions that a GET without a version id returns.
     pub(super) current: BTreeSet<Version>,
+    /// The newest version or delete marker of each key.
+    pub(super) latest: BTreeSet<Version>,
 }
 
 impl Listing {
@@ -33,8 +35,9 @@ impl Listing {
         let mut listing = Self::default();
         for (kind, entry) in answer.elements(&["Version", "DeleteMarker"]) {
             let version = Version { key: entry.text("Key").unwrap(), id: entry.text("VersionId").unwrap() };
-            if kind == "Version" && entry.text("IsLatest").as_deref() == Some("true") {
-                listing.current.insert(version.clone());
+            if entry.text("IsLatest").as_deref() == Some("true") {
+                listing.latest.insert(version.clone());
+                listing.current.extend((kind == "Version").then(|| version.clone()));
             }
             listing.all.insert(version);
         }
@@ -56,6 +59,10 @@ pub(super) struct Ledger {
     pub(super) kept: BTreeMap<Version, Written>,
     /// The removals that must reach the other region, each with the time of its acknowledgement.
     pub(super) removed: BTreeMap<Version, Instant>,
+    /// The versions that a client has asked to remove, whether or not the removal must travel.
+    pub(super) unwanted: BTreeSet<Version>,
+    /// The keys whose version a client has renamed. No client uses such a key again.
+    pub(super) renamed: BTreeSet<String>,
 }
 
 impl Ledger {
@@ -68,9 +75,10 @@ impl Ledger {
         missing.chain(lingering).cloned().collect()
     }
 
-    /// Returns the keys with a version that no client has removed, and that only `standby` has.
+    /// Returns the keys whose latest version in `standby` is missing in `writer`, although no client has removed it.
     pub(super) fn keys_owed(&self, writer: &Listing, standby: &Listing) -> BTreeSet<String> {
-        let owed = standby.all.difference(&writer.all).filter(|version| self.kept.contains_key(version));
+        let missing = standby.latest.difference(&writer.all);
+        let owed = missing.filter(|version| !self.unwanted.contains(version) && !self.renamed.contains(&version.key));
         owed.map(|version| version.key.clone()).collect()
     }
 
@@ -101,6 +109,7 @@ fn the_oracle_finds_a_missing_version_and_a_missing_removal_but_no_later_change(
         let ledger = Ledger {
             removed: [(lingering.clone(), written.acknowledged)].into(),
             kept: [(here.clone(), written.clone()), (missing.clone(), written)].into(),
+            ..Ledger::default()
         };
         let listing = Listing { all: [here, lingering.clone()].into(), ..Listing::default() };
         assert_eq!(ledger.undelivered(&listing, context.clock.now()), []);
@@ -110,14 +119,14 @@ fn the_oracle_finds_a_missing_version_and_a_missing_removal_but_no_later_change(
 }
 
 #[test]
-fn a_version_that_a_client_has_removed_is_not_owed() {
-    cairn_runtime::sim::run(1, |context| async move {
-        let [in_both, owed, removed] = ["a", "b", "c"].map(|key| Version { key: key.into(), id: "1".into() });
-        let written = Written { body: None, acknowledged: context.clock.now() };
-        let kept = [(in_both.clone(), written.clone()), (owed.clone(), written)].into();
-        let ledger = Ledger { kept, ..Ledger::default() };
-        let writer = Listing { all: [in_both.clone()].into(), ..Listing::default() };
-        let standby = Listing { all: [in_both, owed, removed].into(), ..Listing::default() };
-        assert_eq!(ledger.keys_owed(&writer, &standby), ["b".to_owned()].into());
-    });
+fn a_key_is_owed_only_if_its_latest_version_is_missing_and_still_wanted() {
+    let version = |key: &str, id: &str| Version { key: key.into(), id: id.into() };
+    let keys = ["arrived", "missing", "removed", "renamed"];
+    let latest: BTreeSet<Version> = keys.iter().map(|key| version(key, "new")).collect();
+    let all = keys.iter().map(|key| version(key, "old")).chain(latest.clone()).collect();
+    let standby = Listing { all, latest, ..Listing::default() };
+    let writer = Listing { all: [version("arrived", "new")].into(), ..Listing::default() };
+    let unwanted = [version("removed", "new")].into();
+    let ledger = Ledger { unwanted, renamed: ["renamed".to_owned()].into(), ..Ledger::default() };
+    assert_eq!(ledger.keys_owed(&writer, &standby), ["missing".to_owned()].into());
 }
