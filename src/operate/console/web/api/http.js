@@ -6,6 +6,7 @@
  * @property {XMLHttpRequestBodyInit} [body]
  * @property {AbortSignal} [signal]
  * @property {(sentBytes: number) => void} [onProgress]
+ * @property {boolean} [isBinary] each character of `responseText` then has one byte in its low eight bits
  * @property {number} [silenceSeconds] how long no byte may move before the request fails
  */
 
@@ -50,7 +51,8 @@ export function isTransient(error) {
  * @param {Options} [options]
  * @returns {Promise<XMLHttpRequest>}
  */
-export function send(method, url, { headers = {}, body, signal, onProgress, silenceSeconds = SILENCE_SECONDS } = {}) {
+export function send(method, url, options = {}) {
+  const { headers = {}, body, signal, onProgress, isBinary, silenceSeconds = SILENCE_SECONDS } = options;
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = new XMLHttpRequest();
@@ -62,7 +64,7 @@ export function send(method, url, { headers = {}, body, signal, onProgress, sile
     };
     request.open(method, url);
     // The server sends S3's documents as downloads, like everything that could be an object.
-    request.overrideMimeType("text/xml; charset=utf-8");
+    request.overrideMimeType(isBinary ? "text/plain; charset=x-user-defined" : "text/xml; charset=utf-8");
     for (const [name, value] of Object.entries(headers)) {
       if (typeof value === "string") request.setRequestHeader(name, value);
     }
