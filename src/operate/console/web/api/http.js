@@ -7,6 +7,7 @@
  * @property {AbortSignal} [signal]
  * @property {(sentBytes: number) => void} [onProgress]
  * @property {boolean} [isBinary] each character of `responseText` then has one byte in its low eight bits
+ * @property {(bytes: Uint8Array) => unknown} [onBytes] gets the body of a successful answer, as it arrives
  * @property {number} [silenceSeconds] how long no byte may move before the request fails
  */
 
@@ -68,6 +69,7 @@ export function send(method, url, options = {}) {
     for (const [name, value] of Object.entries(headers)) {
       if (typeof value === "string") request.setRequestHeader(name, value);
     }
+    if (options.onBytes) passBytes(request, options.onBytes);
     request.onprogress = noteLife;
     request.upload.onprogress = (event) => {
       noteLife();
@@ -84,6 +86,30 @@ export function send(method, url, options = {}) {
     noteLife();
     request.send(body);
   });
+}
+
+/**
+ * Only text can be read before its end, so this asks for a character set with one character for each byte. An error
+ * stays XML.
+ * @param {XMLHttpRequest} request
+ * @param {(bytes: Uint8Array) => unknown} onBytes
+ */
+function passBytes(request, onBytes) {
+  let passed = 0;
+  const pass = () => {
+    if (request.status !== 200) return;
+    const text = request.responseText.slice(passed);
+    const bytes = new Uint8Array(text.length);
+    for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
+    passed += text.length;
+    onBytes(bytes);
+  };
+  request.onreadystatechange = () => {
+    if (request.readyState === request.HEADERS_RECEIVED && request.status === 200)
+      request.overrideMimeType("text/plain; charset=x-user-defined");
+  };
+  request.addEventListener("progress", pass);
+  request.addEventListener("load", pass);
 }
 
 /**

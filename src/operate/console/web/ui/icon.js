@@ -3,10 +3,16 @@
 import { svg } from "../lib/dom.js";
 
 const RING = "M10 2.5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15";
+const SHEET = "M5 2.5h6.5l4 4v11h-10.5zM11.5 2.5v4h4";
 const PATHS = {
   bucket: "M3 5c0-3 14-3 14 0s-14 3-14 0l2 11c.5 2 9.5 2 10 0l2-11",
   folder: "M2.5 4.5h5l2 2h8v9.5h-15z",
-  file: "M5 2.5h6.5l4 4v11h-10.5zM11.5 2.5v4h4",
+  file: SHEET,
+  text: `${SHEET}M7.8 10.5h5M7.8 13.8h5`,
+  pdf: `${SHEET}M8.3 15v-5.5h2a1.7 1.7 0 0 1 0 3.4h-2`,
+  audio: "M7.5 14.5v-10l8.5-1.5v10M7.5 14.5a2 2 0 1 1-4 0a2 2 0 0 1 4 0M16 13a2 2 0 1 1-4 0a2 2 0 0 1 4 0",
+  video: "M2.5 4.5h15v11h-15zM8.5 7.5l4 2.5l-4 2.5z",
+  archive: "M2.5 3.5h15v4h-15zM4 7.5v9h12v-9M8 10.5h4",
   image: "M3 3.5h14v13h-14zM3 14l4.5-4.5l4 4l2-2l3.5 3.5M13 7v.1",
   table: "M3 3.5h14v13h-14zM3 8h14M3 12.2h14M8 3.5v13",
   grid: "M3 3h5.5v5.5h-5.5zM11.5 3h5.5v5.5h-5.5zM3 11.5h5.5v5.5h-5.5zM11.5 11.5h5.5v5.5h-5.5z",
