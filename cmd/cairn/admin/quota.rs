@@ -7,6 +7,7 @@ use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command, value_parser};
 
 use super::arguments::{account, account_argument, api_command};
 use super::signed_client::SignedClient;
+use crate::migrate::status::rounded;
 
 pub(super) fn command() -> Command {
     let count = |name| Arg::new(name).long(name).value_name("COUNT").value_parser(value_parser!(u64));
@@ -57,13 +58,15 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 }
 
 fn text_of(info: &QuotaInfo) -> String {
-    let row = |name: &str, bound: &BoundInfo| {
+    let row = |name: &str, bound: &BoundInfo, in_words: String| {
         let percent = |quota| (u128::from(bound.used) * 100).checked_div(u128::from(quota)).unwrap_or(100);
         let shown = bound.quota.map(|quota| (quota.to_string(), format!("{} %", percent(quota))));
         let (quota, full) = shown.unwrap_or_else(|| ("-".to_owned(), "-".to_owned()));
-        [name.to_owned(), bound.used.to_string(), quota, full]
+        [name.to_owned(), bound.used.to_string(), quota, full, in_words]
     };
-    let mut rows = vec![row("bytes", &info.bytes), row("objects", &info.objects)];
-    rows.extend(info.buckets.as_ref().map(|bound| row("buckets", bound)));
-    table(["BOUND", "USED", "QUOTA", "FULL"], &rows)
+    // The rounded sizes come last, because scripts read the exact ones by their column.
+    let sizes: Vec<_> = [Some(info.bytes.used), info.bytes.quota].into_iter().flatten().map(rounded).collect();
+    let mut rows = vec![row("bytes", &info.bytes, sizes.join(" of ")), row("objects", &info.objects, String::new())];
+    rows.extend(info.buckets.as_ref().map(|bound| row("buckets", bound, String::new())));
+    table(["LIMIT", "USED", "QUOTA", "FULL", ""], &rows)
 }

@@ -15,7 +15,7 @@ mod restore;
 mod settle;
 mod show;
 mod start;
-mod status;
+pub(crate) mod status;
 mod survey;
 mod unmoved;
 mod verdicts;

@@ -164,7 +164,7 @@ fn time_left(line: &MigrationLine) -> String {
 }
 
 /// Formats bytes with one decimal place, such as `1.5 GiB`.
-pub(super) fn rounded(bytes: u64) -> String {
+pub(crate) fn rounded(bytes: u64) -> String {
     match bytes.checked_ilog(1_024).unwrap_or(0) {
         0 => format!("{bytes} B"),
         power => {

@@ -682,7 +682,8 @@ This page is generated: `cairn config reference` prints it from the table in `sr
 Set a key with a flag (`--key`), an environment variable (`CAIRN_KEY`) or a line of the TOML file (`key = …`). The flag
 wins over the environment, and the environment over the file. Keep secrets out of flags: every user of a machine can
 read the arguments of its processes. Put commas between the items of a list; in the file a list may also be an array.
-Sizes take the units B, KiB, MiB, GiB and TiB; durations take ms, s, min, h and d (days).
+Sizes take units such as MiB, GiB and TiB (powers of 1,024) or MB, GB and TB (powers of 1,000), and fractions, as in
+1.5TiB. Durations take ms, s, min, h and d (days).
 
 Files of settings, secrets, policies and variables must be UTF-8. A byte order mark is skipped, and any line end works.
 White space around a secret is no part of it.

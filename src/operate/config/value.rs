@@ -24,13 +24,10 @@ pub(crate) fn network(text: &str) -> Result<IpNet, String> {
     parsed.map_err(|_| format!("{text:?} is not an address or a network, such as 10.0.5.0/24"))
 }
 
-/// Parses a size such as `64MiB`, and returns bytes.
+/// Parses a size such as `64MiB`, `1.5TiB`, `500GB` or `5g`, and returns bytes. A unit without `i` is a power of 1,000.
 pub fn size(text: &str, least: u64, most: u64) -> Result<u64, String> {
-    let with_unit = SIZE_UNITS.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, *unit)));
-    let (number, unit) = with_unit.unwrap_or((text, 1));
-    let wrong = || format!("{text:?} is not a size, such as 64MiB: give a whole number of B, KiB, MiB, GiB or TiB");
-    let number: u64 = number.trim().parse().map_err(|_| wrong())?;
-    let bytes = number.checked_mul(unit).ok_or_else(|| format!("{text:?} is too large"))?;
+    let bytes = bytes_of(text).ok_or_else(|| format!("{text:?} is not a size, such as 64MiB, 1.5TiB or 500GB"))?;
+    let bytes = u64::try_from(bytes).map_err(|_| format!("{text:?} is too large"))?;
     if bytes < least {
         Err(format!("{text} is too small: it must be at least {}", size_text(least)))
     } else if bytes > most {
@@ -38,6 +35,25 @@ pub fn size(text: &str, least: u64, most: u64) -> Result<u64, String> {
     } else {
         Ok(bytes)
     }
+}
+
+fn bytes_of(text: &str) -> Option<u128> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    // `100Mb` means bits to most people.
+    if matches!(unit.as_bytes(), [b'A'..=b'Z', b'b']) {
+        return None;
+    }
+    let unit = unit.trim_end().to_ascii_lowercase();
+    let unit = unit.strip_suffix('b').unwrap_or(&unit);
+    let (letter, base) = unit.strip_suffix('i').map_or((unit, 1_000_u128), |letter| (letter, 1_024));
+    let (_, power) = ["", "k", "m", "g", "t", "p"].into_iter().zip(0..).find(|(known, _)| *known == letter)?;
+    let (whole, fraction) = number.trim().split_once('.').unwrap_or_else(|| (number.trim(), ""));
+    // `1.000` may mean a thousand bytes.
+    if power == 0 && !fraction.is_empty() {
+        return None;
+    }
+    let digits: u128 = [whole, fraction].concat().parse().ok()?;
+    Some(digits.checked_mul(base.pow(power))? / 10_u128.checked_pow(fraction.len().try_into().ok()?)?)
 }
 
 /// Writes a size in the largest unit that divides it, such as `256MiB`.
@@ -122,7 +138,13 @@ mod tests {
     fn sizes_and_durations_take_units_and_refuse_nonsense() {
         assert_eq!(size("64MiB", 0, u64::MAX), Ok(64 << 20));
         assert_eq!(size("17", 0, u64::MAX), Ok(17));
-        assert!(size("64MB", 0, u64::MAX).is_err());
+        for (text, bytes) in [("500GB", 500_000_000_000), ("5g", 5_000_000_000), ("1.5 TiB", 3 << 39), ("2Gi", 2 << 30)]
+        {
+            assert_eq!(size(text, 0, u64::MAX), Ok(bytes));
+        }
+        for text in ["", "GB", ".GB", "-1", "1,5GiB", "1.000", "1.2.3MB", "1e3", "100Mb", "5 apples"] {
+            assert!(size(text, 0, u64::MAX).is_err(), "{text}");
+        }
         assert!(size("99999999999TiB", 0, u64::MAX).is_err());
         assert_eq!(duration("2min", Duration::ZERO), Ok(Duration::from_secs(120)));
         assert_eq!(duration("365d", Duration::ZERO), duration("8760h", Duration::ZERO));

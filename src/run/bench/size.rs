@@ -3,7 +3,6 @@
 use std::fmt;
 use std::str::FromStr;
 
-use anyhow::{Context, bail};
 use cairn_types::{GIB, KIB, MIB};
 use serde::Serialize;
 
@@ -11,28 +10,20 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct ByteSize(pub u64);
 
-const UNITS: [(&str, u64); 4] = [("KiB", KIB), ("MiB", MIB), ("GiB", GIB), ("B", 1)];
+const UNITS: [(&str, u64); 3] = [("GiB", GIB), ("MiB", MIB), ("KiB", KIB)];
 
 impl FromStr for ByteSize {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
-        let digits = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());
-        let unit = text[digits.len()..].trim();
-        let number: u64 = digits.parse().with_context(|| format!("{text:?} is not a size such as 4KiB"))?;
-        let factor = match UNITS.iter().find(|(name, _)| *name == unit) {
-            Some((_, factor)) => *factor,
-            None if unit.is_empty() => 1,
-            None => bail!("{unit:?} is not one of B, KiB, MiB, GiB"),
-        };
-        Ok(Self(number.checked_mul(factor).with_context(|| format!("{text} is too large"))?))
+        cairn_config::size(text, 0, u64::MAX).map(Self).map_err(anyhow::Error::msg)
     }
 }
 
 impl fmt::Display for ByteSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(bytes) = *self;
-        for (name, factor) in [UNITS[2], UNITS[1], UNITS[0]] {
+        for (name, factor) in UNITS {
             if bytes >= factor && bytes % factor == 0 {
                 return write!(f, "{} {name}", bytes / factor);
             }
@@ -56,7 +47,7 @@ mod tests {
 
     #[test]
     fn invalid_sizes_are_refused() {
-        for text in ["", "KiB", "4KB", "-1", "99999999999GiB"] {
+        for text in ["", "KiB", "4XB", "-1", "99999999999GiB"] {
             assert!(text.parse::<ByteSize>().is_err(), "{text}");
         }
     }

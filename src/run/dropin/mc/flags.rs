@@ -56,17 +56,9 @@ fn header(text: &str) -> Result<(HeaderName, HeaderValue)> {
 
 /// Parses a size as the real `mc` does: `1k` and `1kB` are 1,000 bytes, and `1.5KiB` is 1,536 bytes.
 pub(super) fn size(text: &str) -> Result<u64> {
-    let bytes = || {
-        let text = text.to_ascii_lowercase();
-        let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-        let unit = unit.strip_suffix('b').unwrap_or(unit);
-        let (letter, base) = unit.strip_suffix('i').map_or((unit, 1_000_u64), |letter| (letter, 1_024));
-        let (_, power) = ["", "k", "m", "g", "t"].into_iter().zip(0..).find(|(known, _)| *known == letter)?;
-        let (whole, fraction) = number.trim().split_once('.').unwrap_or_else(|| (number.trim(), ""));
-        let digits: u64 = [whole, fraction].concat().parse().ok()?;
-        Some(digits.checked_mul(base.pow(power))? / 10_u64.checked_pow(fraction.len().try_into().ok()?)?)
-    };
-    bytes().context("write a size such as 1024, 500kB or 1.5MiB")
+    cairn_config::size(&text.to_ascii_lowercase(), 0, u64::MAX)
+        .ok()
+        .context("write a size such as 1024, 500kB or 1.5MiB")
 }
 
 /// Splits a text at each separator that is outside single and double quotes. Drops the quotes, and empty pieces.
