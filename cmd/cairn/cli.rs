@@ -5,13 +5,24 @@ use std::path::PathBuf;
 use anyhow::{Result, bail};
 use cairn_bench::BenchArguments;
 use cairn_config::{Role, keys_of};
+use cairn_text::output::printable;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
 use crate::examples::with_examples;
-use crate::{admin, auth_proxy, compartment, completions, migrate, rehearsal};
+use crate::{admin, auth_proxy, compartment, completions, guesses, migrate, rehearsal};
+
+/// The flags that most people need, under their headings. The help of a role shows them first.
+const COMMON_FLAGS: [(&str, &[&str]); 4] = [
+    ("Data", &["data", "config", "region", "memory"]),
+    ("Addresses", &["listen", "console-listen", "admin-listen", "website-listen", "public-url"]),
+    ("TLS", &["tls-certificate", "tls-key"]),
+    ("Logs", &["log-level"]),
+];
 
 pub(crate) fn run() -> Result<()> {
-    let matches = command().try_get_matches().unwrap_or_else(|_| command().get_matches_from(with_joined_switches()));
+    let matches = command().try_get_matches().or_else(|_| command().try_get_matches_from(with_joined_switches()));
+    let matches = matches.unwrap_or_else(|error| with_guess(error).exit());
     match matches.subcommand().expect("clap requires a subcommand") {
         ("config", matches) => config_command(matches),
         ("cluster", matches) => cairn_cluster::run(matches),
@@ -27,6 +38,17 @@ pub(crate) fn run() -> Result<()> {
             cairn_process::run(role, &resolve(role, matches)?, rehearsal::ordered(matches))
         }
     }
+}
+
+/// Adds the command that the user probably means. That guess replaces clap's own, which compares only spellings.
+fn with_guess(mut error: clap::Error) -> clap::Error {
+    let words: Vec<String> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let is_unknown = matches!(error.kind(), ErrorKind::InvalidSubcommand | ErrorKind::UnknownArgument);
+    if let Some(hint) = is_unknown.then(|| guesses::hint(&command(), &words)).flatten() {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![printable(&hint).into()]));
+    }
+    error
 }
 
 /// Returns the command line with `--jetstream=true` for `--jetstream true`. The value of such a switch is optional, so
@@ -78,7 +100,7 @@ fn role_command(role: Role) -> Command {
         Role::Metadata => vec![rehearsal::flag()],
         Role::Storage | Role::Gateway | Role::Replicator => Vec::new(),
     };
-    Command::new(role.name()).about(about).arg(file_argument()).args(flags).args(keys.map(|key| {
+    let settings = keys.map(|key| {
         // The help names the environment variable, but clap does not read it. `cairn_config::resolve` reads it, and is thus
         // the only place that decides whether a flag, a variable or the file wins.
         let help = match key.default {
@@ -89,7 +111,21 @@ fn role_command(role: Role) -> Command {
         };
         let is_hidden = key.secret || key.successor.is_some();
         Arg::new(key.name).long(key.name).value_name("VALUE").help(help).hide(is_hidden).action(ArgAction::Append)
-    }))
+    });
+    Command::new(role.name()).about(about).args(in_groups(settings.chain([file_argument()]).chain(flags).collect()))
+}
+
+/// Gives each flag its heading, and moves the common flags to the front.
+fn in_groups(mut flags: Vec<Arg>) -> Vec<Arg> {
+    let mut grouped = Vec::new();
+    for (heading, names) in COMMON_FLAGS {
+        for name in names {
+            let place = flags.iter().position(|flag| flag.get_id() == name);
+            grouped.extend(place.map(|place| flags.remove(place).help_heading(heading)));
+        }
+    }
+    grouped.extend(flags.into_iter().map(|flag| flag.help_heading("Other options")));
+    grouped
 }
 
 fn file_argument() -> Arg {

@@ -9,6 +9,7 @@ mod cli;
 mod compartment;
 mod completions;
 mod examples;
+mod guesses;
 mod migrate;
 #[cfg(test)]
 mod reference_page;

@@ -15,7 +15,10 @@ const FIRST_LOOK_PAUSE: Duration = Duration::from_millis(50);
 const LOOK_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 pub(super) fn command() -> Command {
-    let order = |verb, about| api_command(verb, about).arg(name_argument("name of the job in `cairn admin job list`"));
+    let order = |verb, about| {
+        api_command(verb, about)
+            .arg(name_argument("name of the job in `cairn admin job list`; `lifecycle` and `inventory` mean `walk`"))
+    };
     let wait = Arg::new("wait")
         .long("wait")
         .action(ArgAction::SetTrue)
@@ -33,7 +36,10 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
     if verb == "list" {
         return output.print(&client.call(&ListJobs {})?, |list: &JobList| text(&list.jobs));
     }
-    let name = required(matches, "name").to_owned();
+    let name = match required(matches, "name") {
+        "lifecycle" | "inventory" => "walk".to_owned(),
+        name => name.to_owned(),
+    };
     let waits = verb == "run" && matches.get_flag("wait");
     let job = match verb {
         "pause" => client.call(&PauseJob { name })?,

@@ -11,6 +11,7 @@
 //! converting/  the member that a conversion from format 0 is building
 //! metadata-format-0/, rows-format-0/  the member that was here before that conversion; nothing reads it
 //! cluster-key  in `cairn server`: a copy of the cluster key; `cluster-key.kept` has earlier keys
+//! env.sh       in `cairn server`: the variables for `aws` and `cairn admin` (see `shell_file.rs`)
 //! peers        in a metadata node: the last known addresses of the other metadata nodes, one on each line
 //! revoked      in a metadata or storage node: the serial numbers of revoked certificates, one on each line
 //! given-up     in a storage node: the ids of the metadata members that are excluded for good, one on each line
@@ -27,6 +28,7 @@ pub mod backups;
 pub mod cluster_key;
 pub mod credentials;
 pub mod release;
+pub mod shell_file;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;

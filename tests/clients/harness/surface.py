@@ -66,7 +66,7 @@ def from_help(command: str) -> Iterator[Item]:
     for variable in re.findall(r"\b(?:CAIRN|AWS|MC)_[A-Z_]*[A-Z]\b", page):
         yield Item("variable", command, variable)
     position = 0
-    for title, section in re.findall(r"^(Commands|Arguments|Options):\n((?: .*\n)+)", page, re.MULTILINE):
+    for title, section in re.findall(r"^(?!Example)([A-Z][A-Za-z ]*):\n((?: .*\n)+)", page, re.MULTILINE):
         for entry in re.split(r"\n(?= {2,6}\S)", section):
             head, _, text = " ".join(entry.splitlines()).strip().partition("  ")
             aliases = re.findall(r"[\w-]+", "".join(re.findall(r"\[alias(?:es)?: (.*?)\]", text)))
@@ -76,7 +76,7 @@ def from_help(command: str) -> Iterator[Item]:
                 yield from (Item("command", command, name) for name in (head, *aliases))
                 yield from from_help(f"{command} {head}")
                 continue
-            if title == "Options":
+            if title != "Arguments":
                 flags = re.findall(r"(?<!\S)-[\w-]+", head)
                 yield from (Item("flag", command, name) for name in (*flags, *aliases))
                 name = flags[-1]
