@@ -17,7 +17,7 @@ from harness.identity import Tenant, allow, code_of, deny, policy, rights_of, tr
 from harness.kept_data import FOLDER, restore
 from harness.oss_sites import OSS_DOMAIN, SiteServer
 from harness.raw_http import connect, read_response, send
-from harness.regions import admin_environment, administer
+from harness.regions import administer
 from harness.replication import Pair, wait_for_failures
 from harness.sessions import new_client
 from harness.signing import plain
@@ -258,7 +258,7 @@ def test_the_guards_follow_a_carried_account(own_regions):
     east, west = own_regions.link().east, own_regions.west
     shop = new_account(east, "shop")
     shop.client(east).create_bucket(Bucket="photos")
-    manual.run("Prepare for a failover", environment=admin_environment(east))
+    manual.run("Prepare for a failover", environment=manual.shell_of(east))
     shop.client(west).create_bucket(Bucket="local", ACL="public-read")
 
     def is_open():

@@ -354,7 +354,7 @@ def test_a_stop_loses_no_access_log_and_a_kill_no_journal(server):
 
 @pytest.mark.slow
 def test_the_recipes_of_the_manual_deliver_logs(server, tmp_path):
-    s3, shell = server.s3(), {"environment": server.environment(AWS_ENDPOINT_URL=server.endpoint), "cwd": tmp_path}
+    s3, shell = server.s3(), {"environment": manual.shell_of(server), "cwd": tmp_path}
     s3.create_bucket(Bucket="photos")
     manual.run("Switch access logs on", **shell)
     s3.put_object(Bucket="photos", Key="cat.jpg")

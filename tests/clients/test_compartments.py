@@ -11,7 +11,6 @@ from harness.errors import refused
 from harness.identity import allow, code_of, deny, minio_admin, policy, temporary
 from harness.kept_data import FOLDER, restore
 from harness.raw_http import send
-from harness.regions import admin_environment
 from harness.signing import plain
 from harness.waiting import wait_until
 
@@ -130,7 +129,7 @@ def test_compartments_follow_a_carried_account(own_regions):
     shop = new_account(east, "shop")
     shop.client(east).create_bucket(Bucket="photos")
     shop.admin.call("account", "set-compartment", "shop", "/sandbox")
-    manual.run("Prepare for a failover", environment=admin_environment(east))
+    manual.run("Prepare for a failover", environment=manual.shell_of(east))
     shop.client(west).create_bucket(Bucket="local")
     assert compartment(west, shop, "show", "local") == "/sandbox"
     wait_until(lambda: compartment(west, shop, "show", "photos") == "/", "the copy is where its original is")

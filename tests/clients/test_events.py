@@ -14,7 +14,6 @@ from harness.errors import refused
 from harness.kept_data import begin_upload, complete_upload, set_rule
 from harness.lifecycle import PAST, rule, set_rules, set_versioning, walk
 from harness.queries import select
-from harness.regions import admin_environment
 from harness.tiers import add_tier, counter, small_server, wait_for_counts
 from harness.waiting import wait_until
 from harness.watches import next_event, watch
@@ -569,7 +568,7 @@ def test_the_recipe_for_a_webhook_works(server, tmp_path):
     (tmp_path / "token.txt").write_text("secret\n")
     (tmp_path / "cat.jpg").write_text("cat")
     with Webhook() as hook:
-        environment = {**admin_environment(server), **server.environment(AWS_ENDPOINT_URL=server.endpoint)}
+        environment = manual.shell_of(server)
         replace = {"https://hooks.example.com/s3": hook.url}
         manual.run("Send events to a webhook", "target add", replace, environment, cwd=tmp_path)
         assert hook.histories(1) == {"cat.jpg": [PUT]}

@@ -4,7 +4,6 @@ import urllib.request
 
 from harness import manual
 from harness.accounts import admin_cli
-from harness.processes import clean_environment
 from harness.waiting import wait_until
 
 RULES = {"Rules": [{"Status": "Enabled", "Filter": {}, "Expiration": {"Date": "2020-01-01T00:00:00Z"}}]}
@@ -20,9 +19,7 @@ def metrics(store):
 
 
 def follow(store, heading, words=""):
-    keys = {"CAIRN_ADMIN_ACCESS_KEY": store.access_key, "CAIRN_ADMIN_SECRET_KEY": store.secret_key}
-    environment = {**clean_environment(), **keys, "CAIRN_ADMIN_ENDPOINT": store.admin.url}
-    return manual.run(heading, words, environment=environment)
+    return manual.run(heading, words, environment=manual.shell_of(store))
 
 
 def test_jobs_are_listed_run_and_paused_across_a_restart(own_server):

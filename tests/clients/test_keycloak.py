@@ -6,7 +6,6 @@ from harness import keycloak_server, manual
 from harness.accounts import admin_cli
 from harness.identity import Tenant
 from harness.keycloak_server import PASSWORD
-from harness.regions import admin_environment
 
 keycloak = keycloak_server.keycloak
 
@@ -19,7 +18,7 @@ def test_a_user_of_keycloak_signs_in_before_and_after_its_key_is_rotated(own_ser
     keycloak.create("realms", realm="staff", enabled=True, users=[ann], clients=[client])
     sales = Tenant(own_server.start(), admin_cli(own_server).account("sales"))
     names = {"login.example.org": keycloak.host, "501627895812": sales.account.account_id}
-    environment = admin_environment(own_server) | {"HOME": str(tmp_path)}
+    environment = manual.shell_of(own_server) | {"HOME": str(tmp_path)}
     options = {"replace": names | {"127.0.0.1:9000": own_server.host}, "environment": environment, "cwd": tmp_path}
     manual.run("Keycloak", "provider set", **options)
 

@@ -6,7 +6,6 @@ from harness import manual
 from harness.accounts import AdminCli
 from harness.brokers import PASSWORD, USER, Kafka, RabbitMq, running
 from harness.dropin import dropin, notify, trusting
-from harness.regions import admin_environment
 from harness.targets import check_delivery, check_tls_and_login, probe, sizes_by_key, subscribe, target
 from harness.tiers import small_server
 from harness.waiting import wait_until
@@ -115,7 +114,7 @@ def test_an_event_is_delivered_by_the_manuals_recipe_for_kafka(server, kafka):
     shop = AdminCli(server).account("shop")
     shop.client(server).create_bucket(Bucket="photos")
     keys = {"AWS_ACCESS_KEY_ID": shop.access_key, "AWS_SECRET_ACCESS_KEY": shop.secret_key}
-    environment = admin_environment(server) | server.environment() | keys | {"AWS_ENDPOINT_URL": server.endpoint}
+    environment = manual.shell_of(server) | keys
     replace = {"kafka-1:9093,kafka-2:9093": kafka.tls_address, "kafka-ca.pem": "ca.crt", "kafka-password": "password"}
     for words in ("target add", "aws s3api"):
         manual.run("Send events to Kafka", words, replace, environment, cwd=kafka.folder)

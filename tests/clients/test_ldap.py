@@ -15,7 +15,7 @@ from harness.accounts import Refused, admin_cli
 from harness.identity import Temporary, Tenant, allow, code_of, deny, policy
 from harness.kept_data import FOLDER, restore
 from harness.processes import free_port
-from harness.regions import SmallServer, admin_environment
+from harness.regions import SmallServer
 from harness.sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, SUFFIX, USER_PASSWORD
 from harness.traces import receiving
 from harness.waiting import wait_until
@@ -59,7 +59,7 @@ def test_the_recipe_of_the_manual_lets_a_member_sign_in(server, slapd, authority
         "ca.pem": authority.pem,
         "http://127.0.0.1:9000": server.endpoint,
     }
-    options = {"replace": names, "environment": admin_environment(server), "cwd": tmp_path}
+    options = {"replace": names, "environment": manual.shell_of(server), "cwd": tmp_path}
     assert manual.block("LDAP", language="text") in manual.run("LDAP", "ldap set", **options)
     (tmp_path / "own-password").write_text(USER_PASSWORD)
     assert "<SessionToken>" in manual.run("LDAP", "curl", **options)

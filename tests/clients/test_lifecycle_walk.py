@@ -11,7 +11,6 @@ from harness import manual
 from harness.deployment import Server
 from harness.lifecycle import NEVER, PAST, entries_of, keys_of, rule, set_rules, set_versioning, walk, walk_job
 from harness.processes import cairn_binary, run
-from harness.regions import admin_environment
 from harness.tiers import add_tier, counter, small_server, tier_info
 from harness.waiting import wait_until
 from harness.wire import Wire
@@ -230,7 +229,7 @@ def test_the_commands_of_the_manual_preview_and_set_rules(server, tmp_path):
     s3 = server.start().s3()
     s3.create_bucket(Bucket="photos")
     write(s3, "photos", {"cat.jpg": [1], "exports/2019.zip": [2], "tmp/a\x1b[2J": [3], "zebra.jpg": [1]})
-    environment = admin_environment(server) | server.environment(AWS_EC2_METADATA_DISABLED="true")
+    environment = manual.shell_of(server)
     (tmp_path / "rules.json").write_text(manual.block("Write lifecycle rules", language="json"))
 
     def follow(heading):

@@ -65,7 +65,7 @@ def test_the_first_start_and_the_first_accounts(new_machine):
     machine.wait_for(manual.block("Look at the status"), "nothing needs attention")
 
     accounts = "Accounts, users and access keys"
-    machine.profile = manual.block(accounts, "export")
+    machine.profile = manual.block(accounts, "env.sh")
     machine.follow(accounts, "account create")
     assert "is attached to user 'alice'" in machine.follow(accounts, "user create")
     assert '"email":"sales@example.org"' in machine.follow("The admin API")

@@ -13,7 +13,7 @@ from harness import forms, manual
 from harness.devices import Device
 from harness.files import read_live_files
 from harness.processes import cairn_binary, root_environment, run
-from harness.regions import admin_environment, wait_for_object
+from harness.regions import wait_for_object
 from harness.waiting import wait_until
 
 MIB = 1024 * 1024
@@ -73,7 +73,7 @@ def start(server, disks=10):
 
 
 def make_cold_pool(server):
-    manual.run("Make a cold pool", environment=admin_environment(server))
+    manual.run("Make a cold pool", environment=manual.shell_of(server))
     return server
 
 
@@ -161,7 +161,7 @@ def test_stored_data_follows_labels_and_mappings(own_server):
 
     server.admin.command("class", "set", "STANDARD_IA", "--geometry", "2+2", "--disks", "hdd")
     wait_for_bytes(server, COLD, 6 * MIB)
-    manual.run("Change or undo a mapping", environment=admin_environment(server))
+    manual.run("Change or undo a mapping", environment=manual.shell_of(server))
     wait_for_bytes(server, None, 7.5 * MIB)
     assert class_line(server)["blobs_to_move"] == 0 and server.admin.status()["pools"] == []
     assert all(read(server, key) == body for key, body in bodies.items())

@@ -13,7 +13,7 @@ from harness.accounts import Refused, admin_cli, new_account
 from harness.errors import refused
 from harness.kept_data import begin_upload, complete_upload
 from harness.raw_http import connect, send
-from harness.regions import admin_environment, administer
+from harness.regions import administer
 from harness.signing import UNSIGNED, plain
 from harness.waiting import wait_until
 
@@ -170,14 +170,14 @@ def test_the_commands_of_the_manual_work_and_quotas_survive_a_crash(own_server):
     server = own_server.start()
     shop = new_account(server, "shop")
     shop.client(server).create_bucket(Bucket="photos")
-    printed = manual.run("Set a quota", environment=admin_environment(server))
+    printed = manual.run("Set a quota", environment=manual.shell_of(server))
     assert printed.endswith(manual.block("Set a quota", language="text"))
     assert quota(server, "set", "--account", "shop", "--bytes", 0)["buckets"]["quota"] == 100
     for words, message in {
         "--bucket missing --bytes 1": "there is no bucket",
         "--account missing --bytes 1": "there is no account",
-        "--bucket photos --bytes 5GB": "not a size",
-        "--bucket photos --bytes 1.5TiB": "a whole number of B, KiB",
+        "--bucket photos --bytes 5Gb": "not a size",
+        "--bucket photos --bytes 1,5TiB": "such as 64MiB, 1.5TiB or 500GB",
         "--bucket other:photos --bytes 1": "other:photos",
         "--bucket photos --buckets 1": "cannot be used with",
         "--account shop --buckets 100001": "at most 100000",
@@ -193,7 +193,7 @@ def test_the_commands_of_the_manual_work_and_quotas_survive_a_crash(own_server):
     server.kill()
     s3 = shop.client(server.start())
     assert not fits(s3, "photos", "cat", 1)
-    manual.run("Remove a quota", environment=admin_environment(server))
+    manual.run("Remove a quota", environment=manual.shell_of(server))
     assert fits(s3, "photos", "cat", 1)
     shown = quota(server, "show", "--bucket", "photos")
     assert (shown["bytes"]["quota"], shown["objects"]["quota"]) == (500 << 30, None)
@@ -223,7 +223,7 @@ def test_quotas_follow_a_carried_account(own_regions):
     shop = new_account(east, "shop")
     shop.client(east).create_bucket(Bucket="photos")
     quota(east, "set", "--account", "shop", "--bytes", 100)
-    manual.run("Prepare for a failover", environment=admin_environment(east))
+    manual.run("Prepare for a failover", environment=manual.shell_of(east))
     abroad = shop.client(west)
     abroad.create_bucket(Bucket="local")
     assert not fits(abroad, "local", "key", 101)
@@ -273,7 +273,7 @@ def test_a_full_standby_can_raise_its_copy_of_a_quota(own_regions):
     s3, at = new_account(east, "shop").client(east), {"Bucket": "photos", "Key": "old"}
     s3.create_bucket(Bucket="photos")
     quota(east, "set", "--bucket", "photos", "--bytes", 10)
-    manual.run("Prepare for a failover", environment=admin_environment(east))
+    manual.run("Prepare for a failover", environment=manual.shell_of(east))
 
     def wait_for_west(**wanted):
         wait_until(lambda: quota(west, "show", "--bucket", "photos")["bytes"] == wanted, f"west shows {wanted}")

@@ -96,22 +96,22 @@ def test_the_five_commands_of_the_manual_link_two_fresh_servers(own_regions):
     east.s3().create_bucket(Bucket="photos")
     east.s3().put_object(Bucket="photos", Key="old.jpg", Body=b"from before")
     heading = "Replicate to another region"
-    invitation = manual.run(heading, "region invite\n", environment=admin_environment(west))
+    invitation = manual.run(heading, "region invite\n", environment=manual.shell_of(west))
     token = next(word for word in invitation.split() if word.startswith("cairn1."))
     join = "region join TOKEN --name west\n"
-    manual.run(heading, join, replace={"TOKEN": token}, environment=admin_environment(east))
-    manual.run(heading, "--existing --two-way", environment=admin_environment(east))
+    manual.run(heading, join, replace={"TOKEN": token}, environment=manual.shell_of(east))
+    manual.run(heading, "--existing --two-way", environment=manual.shell_of(east))
     wait_for_object(west.s3(), **put(east.s3(), "photos", "new.jpg"))
     wait_for_object(east.s3(), **put(west.s3(), "photos", "back.jpg"))
     own_regions.assert_equal("photos")
-    assert "in step" in manual.run(heading, "replication status photos", environment=admin_environment(east))
-    assert "equal" in manual.run(heading, "replication verify photos\n", environment=admin_environment(east))
+    assert "in step" in manual.run(heading, "replication status photos", environment=manual.shell_of(east))
+    assert "equal" in manual.run(heading, "replication verify photos\n", environment=manual.shell_of(east))
 
     # West knows the other region under a generated name. The failover commands in the manual call that region
     # `east`, so they fail until it is renamed.
     assert b"is linked with us-east-1-2" in admin_cli(west).run("region", "takeover", "east").stderr
-    manual.run(heading, "region set us-east-1-2", environment=admin_environment(west))
-    assert "east has answered" in manual.run("Take over", environment=admin_environment(west))
+    manual.run(heading, "region set us-east-1-2", environment=manual.shell_of(west))
+    assert "east has answered" in manual.run("Take over", environment=manual.shell_of(west))
 
 
 @pytest.mark.parametrize("size", [0, 100, 70 * KIB, 3 * MIB, 20 * MIB])

@@ -3,9 +3,6 @@
 import bz2
 import gzip
 import json
-import os
-import sys
-from pathlib import Path
 
 import pytest
 from botocore import UNSIGNED
@@ -132,7 +129,6 @@ def test_queries_share_the_memory_and_end_when_their_clients_leave(own_server):
 
 
 def test_the_query_of_the_manual_works(store, bucket, tmp_path):
-    environment = store.environment(HOME=str(tmp_path), PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
-    environment["AWS_ENDPOINT_URL"] = store.endpoint
+    environment = manual.shell_of(store)
     printed = manual.run("Query an object", replace={"reports": bucket}, environment=environment, cwd=tmp_path)
     assert printed.endswith(manual.block("Query an object", language="text"))

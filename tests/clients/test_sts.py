@@ -13,7 +13,6 @@ from harness import manual
 from harness.accounts import Keys
 from harness.errors import refused
 from harness.identity import BUILT_IN, Temporary, Tenant, allow, code_of, deny, policy, tags, temporary, trusting
-from harness.regions import admin_environment
 from harness.waiting import wait_until
 
 READING = policy(allow("s3:GetObject"))
@@ -240,10 +239,9 @@ def test_boto3_renews_the_credentials_of_a_role_by_itself(tenant, tmp_path, monk
 @pytest.mark.slow
 def test_the_manual_makes_a_group_and_a_role_with_awscli(tenant, tmp_path):
     keys = {"AWS_ACCESS_KEY_ID": tenant.account.access_key, "AWS_SECRET_ACCESS_KEY": tenant.account.secret_key}
-    environment = admin_environment(tenant.store) | tenant.store.environment(HOME=str(tmp_path)) | keys
+    environment = manual.shell_of(tenant.store) | keys
     number = tenant.account.account_id
     names = {"http://127.0.0.1:9000": tenant.store.endpoint, "501627895812": number, "sales": number}
-    environment["AWS_ENDPOINT_URL"] = tenant.store.endpoint
     follow = partial(manual.run, replace=names | {"reports": tenant.bucket}, environment=environment, cwd=tmp_path)
     follow("Users and groups with the AWS CLI")
     assert "assumed-role/backup/nightly" in follow("Create and assume a role")

@@ -17,7 +17,6 @@ from harness.bucket_policies import set_policy, statement
 from harness.errors import refused
 from harness.kept_data import CUSTOMER, ENCRYPTIONS, begin_upload, complete_upload, pick
 from harness.load import body_of
-from harness.processes import root_environment
 from harness.queries import select
 from harness.sessions import new_client
 from harness.tier_site import BODY, COLD, Site, at
@@ -224,8 +223,7 @@ def test_a_wrong_tier_is_refused_with_the_reason_and_leaves_nothing(site):
 @pytest.mark.faults
 def test_the_commands_of_the_manual_add_use_change_and_remove_a_tier(site, remote, bucket_names, tmp_path):
     server, second = site.server, bucket_names()
-    endpoints = {"CAIRN_ADMIN_ENDPOINT": server.admin.url, "AWS_ENDPOINT_URL": server.endpoint}
-    environment = root_environment() | server.environment(**endpoints)
+    environment = manual.shell_of(server)
     (key_file := tmp_path / "key").write_text("\n".join(TIER_KEY.values()))
     replace = {"https://s3.example.com": site.url, "https://s3.example.net": remote.endpoint}
     replace |= {"cairn-colder": second, "cairn-cold": site.bucket, '"Days": 30': '"Days": 1', "Days=30": "Days=900"}

@@ -17,7 +17,7 @@ from harness.encryption import encrypt
 from harness.errors import refused
 from harness.kept_data import FOLDER, restore
 from harness.processes import http_answer
-from harness.regions import admin_environment, administer, wait_for_object
+from harness.regions import administer, wait_for_object
 from harness.tiers import small_server
 from harness.vault import running_vault
 from harness.waiting import wait_until
@@ -95,7 +95,7 @@ def fake_server(answer):
 def test_the_recipe_of_the_manual_gives_a_key_that_is_rotated_shared_and_cached(vault, own_server):
     own_server.disk_count = 1
     s3, admin = own_server.start().s3(), AdminCli(own_server)
-    environment = vault.environment(admin_environment(own_server))
+    environment = vault.environment(manual.shell_of(own_server))
     manual.run("Connect a Vault", "secrets enable", {"10.0.0.0/16": "127.0.0.0/8"}, environment)
     assert "Working keys: 1" in manual.run("Connect a Vault", "service add", environment=environment)
     s3.create_bucket(Bucket="photos")
@@ -357,7 +357,7 @@ def test_a_carried_transit_key_waits_for_the_service_of_the_other_region(vault, 
     shop = AdminCli(east).account("shop")
     here, there = shop.client(east), shop.client(west)
     here.create_bucket(Bucket="photos")
-    manual.run("Prepare for a failover", environment=admin_environment(east))
+    manual.run("Prepare for a failover", environment=manual.shell_of(east))
     vault.connect(east, name)
     key = create_key(east, name, *of)
     put(here, name)

@@ -23,7 +23,7 @@ from harness.waiting import wait_until
 
 
 def follow(store, heading):
-    return manual.run(heading, environment=admin_key_environment(store))
+    return manual.run(heading, environment=manual.shell_of(store))
 
 
 @pytest.fixture

@@ -3,16 +3,14 @@
 import json
 import os
 import ssl
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
-from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
 
 from harness import manual
-from harness.accounts import Refused, admin_cli, admin_key_environment, new_account, new_bucket_name
+from harness.accounts import Refused, admin_cli, new_account, new_bucket_name
 from harness.browser import open_page
 from harness.deployment import DOMAIN, Server, configure
 from harness.errors import refused
@@ -248,8 +246,7 @@ def test_the_manual_makes_a_site_with_its_own_domain_which_survives_a_restart_wi
     (tmp_path / "public").mkdir()
     for name in ("index", "404"):
         (tmp_path / "public" / f"{name}.html").write_text(f"the {name} page")
-    environment = admin_key_environment(server) | server.environment(AWS_ENDPOINT_URL=server.endpoint)
-    environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
+    environment = manual.shell_of(server)
     heading, names = "A site with its own domain", {"9003": server.website[1], "example.org": "test"}
     manual.run(heading, "aws s3", names, environment, cwd=tmp_path)
     assert "the index page" in manual.run(heading, "curl", names, environment)

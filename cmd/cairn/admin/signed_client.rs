@@ -27,7 +27,7 @@ pub(crate) struct SignedClient {
     endpoint: AdminEndpoint,
     /// Signs requests with the administrator's key pair. `None` if an operator's certificate is used instead.
     signer: Option<Signer>,
-    clock: Clock,
+    pub(super) clock: Clock,
 }
 
 const OLDER_SERVER: &str = "The server may run an earlier release than this command: upgrade the server first";
@@ -120,8 +120,9 @@ fn key_from_environment() -> Result<GivenPair> {
         }
     }
     bail!(
-        "this command needs an administrator's key: set CAIRN_ADMIN_ACCESS_KEY and CAIRN_ADMIN_SECRET_KEY, or export \
-         the two variables of the file root-credentials. In a cluster of many processes, --certificates works too"
+        "this command needs an administrator's key: run `. DIRECTORY/env.sh` with the first data directory of `cairn \
+         server` or the folder of `cairn cluster up`, or set CAIRN_ADMIN_ACCESS_KEY and CAIRN_ADMIN_SECRET_KEY. In a \
+         cluster of many processes, --certificates works too"
     )
 }
 

@@ -122,6 +122,7 @@ pub(crate) fn lay_out(
             processes.push(process);
         }
     }
+    ports.propose_consoles(shape.first_port, &mut processes);
     let gateways = processes.iter().filter(|process: &&ProcessEntry| process.role == "gateway");
     let endpoints = gateways.map(|process| format!("http://{}", process.address)).collect();
     let region = shape.region.clone();

@@ -47,6 +47,15 @@ impl HeldPorts {
         Ok(address)
     }
 
+    /// Gives the consoles the ports that follow the chosen ones. They are not held: a console takes any free port if its
+    /// own is in use.
+    pub(crate) fn propose_consoles(&self, first: Option<u16>, processes: &mut [ProcessEntry]) {
+        let ports = first.into_iter().flat_map(|first| first..=u16::MAX).skip(self.0.len());
+        for (gateway, port) in processes.iter_mut().filter(|entry| entry.role == "gateway").zip(ports) {
+            gateway.console_address = Some(format!("127.0.0.1:{port}"));
+        }
+    }
+
     /// Returns the sockets of a process that is about to start.
     pub(crate) fn take(&mut self, entry: &ProcessEntry) -> Vec<TcpListener> {
         [&entry.admin_address, &entry.address].into_iter().filter_map(|address| self.0.remove(address)).collect()

@@ -5,7 +5,7 @@
 //! runs `cairn cluster start`.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use cairn_directories::cluster_key::ClusterKeySource;
 use cairn_directories::credentials::{self, RootPair};
+use cairn_directories::shell_file::{ShellFile, quoted};
 
 use super::file::{ClusterFile, ProcessEntry, ProcessId};
 use super::init::{self, InitRequest, Initialised, initialise, root_pair_source};
@@ -113,6 +114,7 @@ struct Supervisor<'a> {
 
 impl Supervisor<'_> {
     fn run(&mut self) -> Result<()> {
+        let shell_file = self.write_shell_file()?;
         self.start_role("metadata", "/health/live")?;
         if self.file.is_unfinished {
             self.make_cluster()?;
@@ -131,7 +133,7 @@ impl Supervisor<'_> {
         self.start_role("gateway", "/health/ready")?;
         self.start_role("replicator", "/health/ready")?;
         self.check_start()?;
-        self.announce();
+        self.announce(shell_file.as_deref());
         self.signals.wait(1);
         Ok(())
     }
@@ -186,14 +188,33 @@ impl Supervisor<'_> {
         self.run_step(move || wait_for(&started, path))
     }
 
-    fn announce(&self) {
+    /// Writes `env.sh` for the first gateway. Returns `None` if the cluster has no gateway.
+    fn write_shell_file(&self) -> Result<Option<PathBuf>> {
+        let gateway = self.file.processes.iter().find(|entry| entry.role == "gateway");
+        let file = gateway.map(|gateway| ShellFile {
+            s3_url: format!("http://{}", gateway.address),
+            admin_url: format!("https://{}", gateway.admin_address),
+            region: self.file.region.clone(),
+            certificates: Some(self.file.operator_certificates.clone()),
+        });
+        file.map(|file| file.write(self.directory)).transpose()
+    }
+
+    fn announce(&self, shell_file: Option<&Path>) {
         println!("S3 is served at {}", self.file.endpoints.join(" and "));
         if let Some(address) = self.file.processes.iter().find_map(|entry| entry.console_address.as_ref()) {
             println!("the console is at http://{address}");
         }
+        if let Some(gateway) = self.file.processes.iter().find(|entry| entry.role == "gateway") {
+            println!("the admin API is at https://{}", gateway.admin_address);
+        }
         println!("the root key pair is in {}", self.file.root_credentials_file.display());
         println!("the operator's certificate is in {}", self.file.operator_certificates.display());
         println!("the processes are listed in {}", ClusterFile::path(self.directory).display());
+        if let Some(path) = shell_file {
+            println!("to use `aws` and `cairn admin`, run in another terminal:");
+            println!("  . {}", quoted(&path.to_string_lossy()));
+        }
         println!("press Ctrl-C to stop the cluster");
     }
 

@@ -22,7 +22,7 @@ use cairn_directories::CLUSTER_KEY_FILE;
 use cairn_directories::cluster_key::{
     ClusterKeySource, LOST_KEY_ADVICE, known_cluster_key, unlock_cluster_key, with_lost_key_advice,
 };
-use cairn_directories::credentials::{self, ROOT_PAIR_FILE, RootPair};
+use cairn_directories::credentials::{self, RootPair};
 use cairn_metadata::limits::REPLACE_AFTER;
 use cairn_metadata::{MetadataClient, MetadataCopies};
 use cairn_model::ClusterKey;
@@ -42,7 +42,7 @@ use super::registered_node::register_node;
 use super::rehearsal::{self, Rehearsal};
 use super::s3_edge::{Edge, Listeners, fragment_services, start_edge};
 use super::upgrade::{self, Participant};
-use super::{marker, member_changes, root_pair_copies, weak_secrets};
+use super::{instructions, marker, member_changes, root_pair_copies, weak_secrets};
 use crate::founding::{self, Founding};
 use crate::{format0, register, root_key};
 
@@ -157,6 +157,9 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     if config.s3.data_path.cluster_key_source()?.is_none() {
         root_pair_copies::spread(&context, &config.data, &readable).await;
     }
+    let is_rehearsal = members.opener.settings.is_rehearsal;
+    let shell_file =
+        instructions::write_shell_file(&context, &config, &cluster.region_name, is_rehearsal, &readable).await;
     let running = process.metadata.clone();
     process.readiness.wait_for(move || running.obstacle());
     grow_map(&members.client, deadline(&context)).await?;
@@ -185,8 +188,8 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let finish_after = config.finish_upgrade_after;
     let server = Participant::Server { disks: Arc::clone(&disks), node: registered.node, finish_after, backups };
     upgrade::watch(&context, &process.platform, &members.client, server);
-    announce(&config, &cluster, &readable, console_url.as_deref());
-    if members.opener.settings.is_rehearsal {
+    announce(&config, &readable, console_url.as_deref(), shell_file);
+    if is_rehearsal {
         tracing::warn!("{}", Rehearsal::WARNING);
     }
     let completing = context.tasks.child();
@@ -365,7 +368,7 @@ async fn warn_of_ignored(
 }
 
 /// Prints how to use the server.
-fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf], console_url: Option<&str>) {
+fn announce(config: &ServerConfig, data: &[PathBuf], console_url: Option<&str>, shell_file: Option<PathBuf>) {
     let scheme = |certificates: &[_]| if certificates.is_empty() { "http" } else { "https" };
     let endpoint = format!("{}://{}", scheme(&config.s3.certificates), config.s3.listen);
     let admin = format!("{}://{}", scheme(&config.common.admin_certificates), config.common.admin_listen);
@@ -373,23 +376,6 @@ fn announce(config: &ServerConfig, cluster: &ClusterRow, data: &[PathBuf], conso
     if let Some(url) = console_url {
         println!("the console is at {url}");
     }
-    let file = data.iter().map(|directory| directory.join(ROOT_PAIR_FILE)).find(|file| files::exists(file));
-    match file {
-        Some(file) => {
-            println!("the root key pair is in {}", file.display());
-            println!("to upload a first object, run:");
-            println!(
-                "  (. {file} && export AWS_ACCESS_KEY_ID=$CAIRN_ROOT_ACCESS_KEY \
-                 AWS_SECRET_ACCESS_KEY=$CAIRN_ROOT_SECRET_KEY AWS_DEFAULT_REGION={region} && aws --endpoint-url \
-                 {endpoint} s3 mb s3://first && aws --endpoint-url {endpoint} s3 cp /etc/hostname s3://first/hello)",
-                file = file.display(),
-                region = cluster.region_name,
-            );
-        }
-        None if config.root.access_key.is_some() => {}
-        None => println!(
-            "the root key pair is not on these disks: use your copy, or make a new pair with `cairn admin root-key`"
-        ),
-    }
+    instructions::print_first_steps(config, data, shell_file);
     println!("press Ctrl-C to stop the server");
 }

@@ -1,6 +1,7 @@
 //! The roles. A role is a kind of process, such as gateway or storage node. Each role has a `start` function that
 //! builds its components; `cairn-process` runs and stops them.
 
+mod activity;
 pub mod backups;
 mod catch_up;
 pub mod cluster_key;
@@ -18,6 +19,7 @@ pub mod format0;
 pub mod founding;
 pub mod gateway;
 mod given_up;
+mod instructions;
 mod jobs;
 mod local_disks;
 mod lost_majority;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cairn_directories::shell_file::quoted;
 use cairn_metadata::{NodeStatus, ShardCopy};
 use cairn_runtime::Instant;
 use cairn_types::ShardId;
@@ -192,11 +193,6 @@ fn as_range(paths: &[String]) -> Option<String> {
     let first = numbers.first()?;
     let last = numbers.last()?;
     (last - first == numbers.len() as u64 - 1).then(|| format!("{stem}{{{first}...{last}}}"))
-}
-
-fn quoted(word: &str) -> String {
-    let is_plain = word.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-".contains(letter));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
 /// A message that is shown only after it has stayed the same for a while. Members that are just starting or being

@@ -317,7 +317,7 @@ class Cluster(Deployment):
         """Starts `cairn cluster up`, the supervisor of all other processes. Does not wait for the cluster."""
         if self.first_port is None:
             with_two_ports = self.metadata_count + self.storage_count + self.gateway_count
-            self.first_port = PORTS.take(2 * with_two_ports + self.replicator_count)
+            self.first_port = PORTS.take(2 * with_two_ports + self.replicator_count + self.gateway_count)
         self.daemon = Daemon(
             [
                 cairn_binary(),

@@ -18,7 +18,7 @@ PUBLIC_READ = {
 
 def follow(store: Deployment, heading: str, words: str = "") -> str:
     """Finds the code block with `words` under `heading` in docs/operate/failover.md. Runs it and returns the output."""
-    return manual.run(heading, words, environment=admin_environment(store), seconds=DEADLINE_SECONDS)
+    return manual.run(heading, words, environment=manual.shell_of(store), seconds=DEADLINE_SECONDS)
 
 
 def prepare(regions: Regions) -> Account:

@@ -331,8 +331,8 @@ def keep(store, tier, vault):
         paths.append(store.state / "cluster-key")
     folder.mkdir(parents=True, exist_ok=True)
     (folder / f"{store.kind}.json").write_text(json.dumps(seen, indent=1) + "\n")
-    # Leave out the ballast files, which only reserve disk space, and RocksDB's text logs.
-    options = ["--sparse", "--xz", "--exclude=ballast", "--exclude=LOG*", "--directory", store.directory]
+    # Leave out the ballast files, which only reserve disk space, RocksDB's text logs, and a file of local paths.
+    options = ["--sparse", "--xz", "--exclude=ballast", "--exclude=LOG*", "--exclude=env.sh", "--directory", store.directory]
     names = [path.relative_to(store.directory) for path in paths] + [TIER_FILE, IDENTITIES_FILE, TRANSIT_FILE]
     run(["tar", "--create", "--file", folder / f"{store.kind}.tar.xz", *options, *names])
     print(f"wrote the {store.kind} in {folder}")

@@ -1,11 +1,14 @@
 """Takes commands and files out of the documentation, so that tests run them as written."""
 
+import os
 import re
+import sys
 import tempfile
 import textwrap
 from pathlib import Path
 
 from . import processes
+from .deployment import Cluster, Server
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 # The pages whose commands the tests run. A test names only the heading, so a section may move between these pages.
@@ -52,3 +55,17 @@ def run(heading, words="", replace=None, environment=None, **options):
         Path(commands, "cairn").symlink_to(Path(processes.cairn_binary()).absolute())
         done = processes.run([*BASH, script], {**environment, "PATH": f"{commands}:{environment['PATH']}"}, **options)
     return (done.stdout + done.stderr).decode()
+
+
+def shell_file(store: Server | Cluster) -> Path:
+    return (store.disks()[0] if isinstance(store, Server) else store.state) / "env.sh"
+
+
+def shell_of(store: Server | Cluster) -> dict[str, str]:
+    """Returns the environment of a shell that has sourced the store's `env.sh`, and has nothing else set."""
+    clean = processes.clean_environment(AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
+    clean["PATH"] = f"{Path(sys.executable).parent}:{clean['PATH']}"
+    # The tests choose the root key pair of a server, so its disks have none.
+    pair = f"CAIRN_ROOT_ACCESS_KEY={store.access_key} CAIRN_ROOT_SECRET_KEY={store.secret_key}"
+    printed = processes.run([*BASH, f'{pair}; . "$0"; env --null', str(shell_file(store))], clean).stdout.decode()
+    return dict(variable.split("=", 1) for variable in printed.split("\0") if variable)

@@ -41,7 +41,7 @@ def many(minio):
 
 def test_the_commands_of_the_manual_move_a_bucket_between_two_servers(own_cairn, tmp_path):
     def follow(heading, words="", replace=None):
-        return manual.run(heading, words, replace, admin_environment(own_cairn))
+        return manual.run(heading, words, replace, manual.shell_of(own_cairn))
 
     with closing(SmallServer(tmp_path / "old")) as old:
         migrate = Migrate(own_cairn.start())
@@ -107,7 +107,7 @@ def test_a_refused_start_creates_nothing(migrate, cairn, minio, import_folder):
 def test_only_the_region_that_takes_the_writes_migrates(own_regions, minio):
     east, west = own_regions.link().east, own_regions.west
     admin_cli(east).account("shop").client(east).create_bucket(Bucket="photos")
-    manual.run("Prepare for a failover", environment=admin_environment(east))
+    manual.run("Prepare for a failover", environment=manual.shell_of(east))
     own_regions.wait_in_step("photos")
     source = f"{Migrate(west).remote(minio)}/{new_bucket(minio)}"
     assert "another region" in Migrate(west).refusal("start", source, "photos", "--account", "shop")
