@@ -1,6 +1,7 @@
 // The two ways into the upload queue: choosing files or a folder, and dropping them.
 
-import { h } from "../lib/dom.js";
+import { ifAllowed, may } from "../api/rights.js";
+import { fill, h } from "../lib/dom.js";
 import { count } from "../lib/format.js";
 import { sleep } from "../lib/tasks.js";
 import { button } from "../ui/button.js";
@@ -24,7 +25,7 @@ export function uploadButtons(folder) {
   };
   const files = h("input", { type: "file", hidden: true, multiple: true, onchange });
   const tree = h("input", { type: "file", hidden: true, webkitdirectory: true, onchange });
-  return h(
+  const buttons = h(
     "div",
     { class: "row" },
     button("Upload files", () => files.click(), { kind: "primary", icon: "upload" }),
@@ -32,6 +33,7 @@ export function uploadButtons(folder) {
     files,
     tree,
   );
+  return ifAllowed({ action: "s3:PutObject", ...folder }, buttons);
 }
 
 /**
@@ -39,18 +41,38 @@ export function uploadButtons(folder) {
  * @param {import("../lib/dom.js").Child[]} content
  */
 export function dropArea(folder, ...content) {
-  const words = h("strong", {}, icon("upload"), ` Drop to upload to ${folder.bucket}/${folder.prefix}`);
+  const words = h("strong");
   const hint = h("div", { class: "drop-hint", hidden: true }, words);
   const area = h("div", { class: "stack drop-area" }, content, hint);
+  let mayUpload = true;
+  may({ action: "s3:PutObject", ...folder }).then((answer) => {
+    mayUpload = answer;
+  });
+  /** Marks the folder of the list on which the files would land, and returns the place of the upload. */
+  const aim = (/** @type {EventTarget | null} */ under) => {
+    const inner = under instanceof Element ? under.closest("[data-drop-prefix]") : null;
+    for (const marked of area.querySelectorAll(".drop-target"))
+      if (marked !== inner) marked.classList.remove("drop-target");
+    inner?.classList.add("drop-target");
+    return { bucket: folder.bucket, prefix: inner?.getAttribute("data-drop-prefix") ?? folder.prefix };
+  };
+  const hide = () => {
+    hint.hidden = true;
+    aim(null);
+  };
   area.ondragenter = area.ondragover = (event) => {
-    hint.hidden = !claim(event, "copy");
+    if (!(mayUpload && claim(event, "copy"))) return hide();
+    const { bucket, prefix } = aim(event.target);
+    fill(words, icon("upload"), ` Drop to upload to ${bucket}/${prefix}`);
+    hint.hidden = false;
   };
   area.ondragleave = (event) => {
-    hint.hidden ||= !area.contains(/** @type {Node | null} */ (event.relatedTarget));
+    if (!area.contains(/** @type {Node | null} */ (event.relatedTarget))) hide();
   };
   area.ondrop = (event) => {
-    hint.hidden = true;
-    if (claim(event, "copy")) enqueue(folder, [...(event.dataTransfer?.items ?? [])].flatMap(sourceOf));
+    const place = aim(event.target);
+    hide();
+    if (mayUpload && claim(event, "copy")) enqueue(place, [...(event.dataTransfer?.items ?? [])].flatMap(sourceOf));
   };
   return area;
 }

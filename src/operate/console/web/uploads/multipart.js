@@ -24,6 +24,26 @@ export function typeOf(file) {
   return file.type || "application/octet-stream";
 }
 
+/**
+ * Returns the stored parts of an upload, by their numbers.
+ * @param {import("../lib/route.js").Query} upload
+ * @param {(query: import("../lib/route.js").Query) => Promise<XMLHttpRequest>} get
+ */
+export async function listParts(upload, get) {
+  /** @type {Map<number, Part & {modified: number}>} */
+  const listed = new Map();
+  for (let marker = "0"; marker; ) {
+    const page = (await get({ ...upload, "part-number-marker": marker })).responseText;
+    for (const part of page.split("<Part>").slice(1)) {
+      const sums = { etag: field(part, "ETag"), checksum: field(part, "ChecksumCRC32") };
+      const modified = Date.parse(field(part, "LastModified"));
+      listed.set(Number(field(part, "PartNumber")), { ...sums, size: Number(field(part, "Size")), modified });
+    }
+    marker = field(page, "IsTruncated") === "true" ? field(page, "NextPartNumberMarker") : "";
+  }
+  return listed;
+}
+
 export class Multipart {
   #target;
   #file;
@@ -51,6 +71,8 @@ export class Multipart {
         await this.#sendParts(run);
         return await this.#complete(run, condition);
       } catch (error) {
+        // In a full bucket, these parts would keep every other writer out.
+        if (isError(error, "QuotaExceeded")) await this.abort(run).catch(() => {});
         if (!isFirst || !isError(error, "NoSuchUpload", "InvalidPart")) throw error;
         // A lifecycle rule or another client has aborted or changed the upload.
         await this.abort(run).catch(() => {});
@@ -72,6 +94,11 @@ export class Multipart {
     await withRetries(run, () => s3("DELETE", { ...this.#target, uploadId })).catch((error) => {
       if (!isError(error, 404)) throw error;
     });
+  }
+
+  /** Whether the store holds an unfinished upload of this file. */
+  get isBegun() {
+    return this.#uploadId !== "";
   }
 
   get #query() {
@@ -105,7 +132,8 @@ export class Multipart {
     // The parts of an earlier state of the file only take up space.
     await this.abort(run).catch(() => {});
     const checksum = { "x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT" };
-    const headers = { ...checksum, "content-type": typeOf(this.#file) };
+    // With the size, the server refuses a file that does not fit its quota before any part is sent.
+    const headers = { ...checksum, "content-type": typeOf(this.#file), "cairn-upload-bytes": String(this.#file.size) };
     // No signal stops this request, because cancelling needs the id in its answer.
     const answer = await withRetries(run, () => s3("POST", { ...this.#target, uploads: "" }, { headers }));
     this.#uploadId = field(answer.responseText, "UploadId");
@@ -117,22 +145,12 @@ export class Multipart {
    * @param {Run} run
    */
   async #list(run) {
-    /** @type {Map<number, Part>} */
-    const listed = new Map();
     try {
-      for (let marker = "0"; marker; ) {
-        const query = { ...this.#query, "part-number-marker": marker };
-        const page = (await withRetries(run, () => s3("GET", query, { signal: run.signal }))).responseText;
-        for (const part of page.split("<Part>").slice(1)) {
-          const sums = { etag: field(part, "ETag"), checksum: field(part, "ChecksumCRC32") };
-          listed.set(Number(field(part, "PartNumber")), { ...sums, size: Number(field(part, "Size")) });
-        }
-        marker = field(page, "IsTruncated") === "true" ? field(page, "NextPartNumberMarker") : "";
-      }
+      return await listParts(this.#query, (query) => withRetries(run, () => s3("GET", query, { signal: run.signal })));
     } catch (error) {
       if (!isError(error, 403)) throw error;
+      return new Map();
     }
-    return listed;
   }
 
   /**

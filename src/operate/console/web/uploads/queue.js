@@ -82,11 +82,14 @@ export async function addBatch(findFiles) {
 export function add(batch, target, file) {
   const earlier = unfinished.get(pathOf(target));
   if (earlier && earlier.state !== "failed") return false;
-  if (earlier) {
+  const transfer = new Transfer(target, file);
+  // A large file takes the earlier parts over, or removes them. A small one would leave them behind.
+  if (earlier?.transfer.multipart?.isBegun && !transfer.multipart) {
+    discard(earlier, "cancelled");
+  } else if (earlier) {
     tally(earlier, -1);
     earlier.state = "cancelled";
   }
-  const transfer = new Transfer(target, file);
   const upload = { position: ++lastPosition, batch, transfer, state: batch.state, sentBytes: 0 };
   unfinished.set(pathOf(target), upload);
   tally(upload, 1);

@@ -10,6 +10,7 @@ import { messageOf } from "../ui/notice.js";
 import { UnreadableFile } from "./checksum.js";
 import { partBytesFor } from "./multipart.js";
 import { answer, cancel, FINISHED, groups, pause, resume, retry } from "./queue.js";
+import { unfinishedNote } from "./quota.js";
 
 /** @typedef {import("./queue.js").Upload} Upload */
 /** @typedef {import("./queue.js").State} State */
@@ -108,7 +109,8 @@ function newRow(upload) {
     if (item.dataset.state !== upload.state) {
       const look = LOOKS[upload.state];
       [item.dataset.state, item.className] = [upload.state, look.tone ?? ""];
-      const detail = h("div", { class: "upload-status" }, status, upload.state === "sending" && bar);
+      const note = upload.state === "failed" && isError(upload.error, "QuotaExceeded") && unfinishedNote(target.bucket);
+      const detail = h("div", { class: "upload-status" }, status, note, upload.state === "sending" && bar);
       fill(item, icon(look.icon), nameOf(upload), detail, h("div", { class: "upload-commands" }, buttonsOf(upload)));
     }
     setText(status, statusOf(upload));
@@ -152,9 +154,12 @@ function conflictOf({ existing, file, isInDoubt }) {
  * @param {Upload["transfer"]} transfer
  */
 function failureOf(error, transfer) {
-  if (!(error instanceof ApiError)) return sentence(error);
+  const parts = transfer.multipart?.isBegun ? " Its sent parts take up space until it is uploaded or cancelled." : "";
+  if (!(error instanceof ApiError)) return sentence(error) + parts;
   const id = error.requestId ? ` ${error.code} · Request id ${error.requestId}` : "";
-  return `${sentence(error)} ${adviceFor(error, transfer)}${id}`;
+  // The server's message about a quota has its own advice.
+  const advice = isError(error, "QuotaExceeded") ? "" : ` ${adviceFor(error, transfer)}`;
+  return `${sentence(error)}${advice}${parts}${id}`;
 }
 
 /**
@@ -167,7 +172,6 @@ function adviceFor(error, { file, mayReplace }) {
   if (isError(error, "ConnectionCut")) {
     return `The gateway answers other requests. Check your rights, the quota, and that every proxy accepts ${bodies}.`;
   }
-  if (isError(error, "QuotaExceeded")) return "Free some space or ask for a larger quota, and retry.";
   if (isError(error, "AccessDenied")) {
     return `Ask an administrator for the right to ${mayReplace ? "replace this object" : "upload here"}.`;
   }

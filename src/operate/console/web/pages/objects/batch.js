@@ -22,6 +22,8 @@ export class Batch {
   #refused = 0;
   /** @type {Refusal[]} */
   #refusals = [];
+  /** What the visitor must know about the finished items. */
+  #afterword = "";
   #stop = new AbortController();
   #progress = h("p", { class: "loading", role: "status" });
   #remark = h("div");
@@ -53,7 +55,7 @@ export class Batch {
     removeEventListener("beforeunload", warn);
     dialog.close();
     if (failure || this.#refused) await this.#report(failure ?? null);
-    else toast(this.#summary);
+    else toast(this.#afterword ? `${this.#summary}. ${this.#afterword}` : this.#summary);
     return !failure && !this.#refused;
   }
 
@@ -67,6 +69,11 @@ export class Batch {
   noteRefusal(refusal) {
     if (this.#refused++ < REFUSALS_MAX) this.#refusals.push(refusal);
     this.noteDone(0);
+  }
+
+  /** @param {string} text is shown at the end */
+  noteRemark(text) {
+    this.#afterword = text;
   }
 
   /** Ends the work between two requests. Running requests finish, so that the counts are true. */
@@ -145,6 +152,7 @@ export class Batch {
     const dialog = showDialog(
       { title: this.#summary, wide: this.#refused > 0 },
       failure ?? h("p", {}, "Remove the causes below, or ask an administrator. Then try again."),
+      this.#afterword && hint(this.#afterword),
       this.#refused > REFUSALS_MAX && hint(`These are the first ${count(REFUSALS_MAX)} refusals.`),
       this.#refused > 0 &&
         h("div", { class: "refusals", tabindex: 0, role: "group", "aria-label": "Report" }, refusals),

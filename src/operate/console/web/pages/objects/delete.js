@@ -1,6 +1,7 @@
 // Deletes an object, a version, a selection or a folder, after a question.
 
 import { isError } from "../../api/http.js";
+import { ifAllowed } from "../../api/rights.js";
 import { s3Xml } from "../../api/services.js";
 import { fill, h } from "../../lib/dom.js";
 import { count } from "../../lib/format.js";
@@ -11,11 +12,11 @@ import { messageOf, notice, toast } from "../../ui/notice.js";
 import { Batch } from "./batch.js";
 import { nameOf } from "./keys.js";
 import { removeEntry, removePage } from "./removal.js";
+import { entryList } from "./selection.js";
 
 /** @typedef {import("./listing.js").Entry} Entry */
 
 const KEYS_PER_REQUEST = 500;
-const NAMED_ENTRIES_MAX = 5;
 /** @type {Record<string, string>} by the state of the bucket's versioning */
 const FINALITY = {
   "": "This cannot be undone, because the bucket's versioning is off.",
@@ -73,18 +74,12 @@ export async function deleteEntries(bucket, entries) {
  */
 async function ask(bucket, entries) {
   const hasVersions = entries.some(({ versionId }) => versionId);
-  const hasFolders = entries.some(({ kind }) => kind === "folder");
+  const folder = entries.find(({ kind }) => kind === "folder");
   const isBucket = entries[0].key === "";
-  const what = hasFolders && entries.length === 1 ? "this folder" : count(entries.length, "item");
+  const what = folder && entries.length === 1 ? "this folder" : count(entries.length, "item");
   const question = isBucket
     ? { title: `Delete all objects in ${bucket}?`, submit: "Empty bucket", name: bucket }
     : { title: `Delete ${what}?`, submit: hasVersions ? "Delete for good" : "Delete" };
-  const named = entries
-    .slice(0, NAMED_ENTRIES_MAX)
-    .map(({ key, kind }) =>
-      h("li", {}, h("strong", { class: "name" }, key), kind === "folder" && " and everything in it"),
-    );
-  const unnamed = entries.length - named.length;
   const hasFiles = entries.some(({ kind }) => kind !== "folder");
   const choice = check(hasFiles ? "Delete all versions in the folders too" : "Delete all versions too", {
     name: "versions",
@@ -96,7 +91,7 @@ async function ask(bucket, entries) {
   };
   const isConfirmed = await confirmDialog(
     { ...question, action },
-    !isBucket && h("ul", {}, named, unnamed > 0 && h("li", {}, `${count(unnamed)} more`)),
+    !isBucket && entryList(entries),
     // With the focus on the check box, a second Enter would confirm.
     h(
       "div",
@@ -104,7 +99,7 @@ async function ask(bucket, entries) {
       hasVersions ? "The selected versions cannot be brought back." : finality(bucket, choice),
     ),
     entries.some(({ versionId, isOld }) => versionId && !isOld) && notice("warning", OLDER_RETURNS),
-    hasFolders && choice,
+    folder && h("div", {}, ifAllowed({ action: "s3:DeleteObjectVersion", bucket, prefix: folder.key }, choice)),
   );
   return isConfirmed && { withVersions };
 }

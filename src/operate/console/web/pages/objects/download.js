@@ -7,6 +7,8 @@ import { formDialog } from "../../ui/dialog.js";
 import { nameOf } from "./keys.js";
 import { linked, readStart } from "./stored.js";
 
+export const REFUSALS_ARE_NAMED = "If an object is forbidden or archived, the ZIP file names it in NOT-INCLUDED.txt.";
+
 /** @param {import("./stored.js").Place} place */
 export async function download(place) {
   // The page never learns why a download fails, so it tries one byte first.
@@ -21,7 +23,7 @@ export async function downloadFolder(folder) {
   await formDialog(
     { title: `Download ${nameOf(folder.prefix) || folder.bucket}`, submit: "Download", action: () => save(url) },
     h("p", {}, `The folder holds ${count(objects, "object")} with ${size(bytes)}.`),
-    h("p", { class: "muted" }, "If an object is forbidden or archived, the ZIP file names it in NOT-INCLUDED.txt."),
+    h("p", { class: "muted" }, REFUSALS_ARE_NAMED),
   );
 }
 

@@ -1,5 +1,6 @@
 // Shows and edits the tags of an object.
 
+import { ifAllowed } from "../../api/rights.js";
 import { s3, s3Xml } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { all, element, text } from "../../lib/xml.js";
@@ -31,7 +32,14 @@ export function tagsCard(place) {
     denied: () => h("p", { class: "muted" }, "You may not read the tags."),
   });
   const edit = async () => (await editTags(place)) && shown.reload();
-  return card({ title: "Tags", actions: button("Edit tags", edit, { kind: "quiet" }) }, shown);
+  const { bucket, key, versionId } = place;
+  const need = (/** @type {string} */ verb) => ({
+    action: `s3:${verb}Object${versionId ? "Version" : ""}Tagging`,
+    bucket,
+    key,
+  });
+  const actions = ifAllowed([need("Get"), need("Put")], button("Edit tags", edit, { kind: "quiet" }));
+  return ifAllowed(need("Get"), card({ title: "Tags", actions }, shown));
 }
 
 /** @param {Place} place */
@@ -44,7 +52,8 @@ async function editTags(place) {
     const typed = typedTags(data);
     // An attempt whose answer was lost may have stored the typed tags.
     if (now !== seen || !(areSame(stored, tags) || areSame(stored, typed))) throw new Error(CHANGED);
-    await save(place, typed);
+    await writeTags(place, typed);
+    toast("Saved the tags");
   };
   const rows = h("div", { class: "stack" });
   const addRow = ([name, value] = ["", ""]) => {
@@ -74,7 +83,7 @@ async function identify(place) {
 }
 
 /** @type {(one: string[][], other: string[][]) => boolean} */
-const areSame = (one, other) => JSON.stringify(one.toSorted()) === JSON.stringify(other.toSorted());
+export const areSame = (one, other) => JSON.stringify(one.toSorted()) === JSON.stringify(other.toSorted());
 
 /** @param {FormData} data */
 function typedTags(data) {
@@ -86,8 +95,7 @@ function typedTags(data) {
  * @param {Place} place
  * @param {string[][]} typed
  */
-async function save(place, typed) {
+export async function writeTags(place, typed) {
   const tags = typed.map(([name, value]) => element("Tag", element("Key", name), element("Value", value)));
   await s3("PUT", { ...place, tagging: "" }, { document: element("Tagging", element("TagSet", tags)) });
-  toast("Saved the tags");
 }

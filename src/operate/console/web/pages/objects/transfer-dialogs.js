@@ -1,30 +1,27 @@
-// The dialogs that copy or rename an object or a folder, and that make an old version the current one.
+// The dialogs that copy or rename an object, and that make an old version the current one.
 
-import { h } from "../../lib/dom.js";
+import { may } from "../../api/rights.js";
+import { fill, h } from "../../lib/dom.js";
 import { go } from "../../lib/route.js";
 import { confirmDialog, formDialog } from "../../ui/dialog.js";
-import { check, editable, edited, input } from "../../ui/form.js";
-import { toast } from "../../ui/notice.js";
-import { Batch } from "./batch.js";
-import { checkKey, nameOf, typedFolder } from "./keys.js";
-import { removeEntry } from "./removal.js";
-import { copyObject, KeyTaken, renameObject } from "./transfer.js";
+import { editable, edited, input } from "../../ui/form.js";
+import { notice, toast } from "../../ui/notice.js";
+import { checkKey, folderOf, nameOf } from "./keys.js";
+import { copyObject, isSameBucket, KeyTaken, keepsVersions, moveObject } from "./transfer.js";
 
 /** @typedef {import("../../ui/form.js").Values} Values */
 
 const KEPT = "Metadata, tags and class are kept. So is the encryption, unless the bucket has a stronger default.";
-const WAYS = {
+const MOVED = `${KEPT} Old versions keep the old key. An object's own ACL can be lost.`;
+export const WAYS = {
   Copy: { run: copyObject, doing: "Copying", done: "Copied", hint: `${KEPT} ACLs and locks are not copied.` },
-  Rename: {
-    run: renameObject,
-    doing: "Renaming",
-    done: "Renamed",
-    hint: `${KEPT} Old versions keep the old key. An ACL is lost if the new key is in another metadata shard.`,
-  },
+  Move: { run: moveObject, doing: "Moving", done: "Moved", hint: MOVED },
+  Rename: { run: moveObject, doing: "Renaming", done: "Renamed", hint: MOVED },
 };
+export const ORIGINALS_STAY = "The old key keeps its content as an old version, behind a delete marker.";
 
 /**
- * @param {keyof typeof WAYS} verb
+ * @param {"Copy" | "Rename"} verb
  * @param {import("./stored.js").Place} from
  * @param {string} [etag] of the object that the visitor has seen
  */
@@ -35,61 +32,46 @@ export async function transferObject(verb, from, etag) {
     const to = { bucket: values.bucket?.trim() ?? from.bucket, key: edited(values.key) };
     if (to.key.endsWith("/")) to.key += nameOf(from.key);
     checkKey(to.key);
-    if (to.bucket === from.bucket && to.key === from.key) throw new Error("The new key is the same as the old one.");
-    await run({ from, to, etag, onProgress, mayReplace: false }).catch(async (error) => {
+    if (isSameBucket(to.bucket, from.bucket) && to.key === from.key) {
+      throw new Error("The new key is the same as the old one.");
+    }
+    const outcome = await run({ from, to, etag, onProgress, mayReplace: false }).catch(async (error) => {
       if (!(error instanceof KeyTaken && (await askToReplace(to.key)))) throw error;
-      await run({ from, to, etag, onProgress, mayReplace: true });
+      return run({ from, to, etag, onProgress, mayReplace: true });
     });
-    toast(`${done} ${nameOf(from.key)}`);
+    toast(`${done} ${nameOf(from.key)}${outcome === "original stays" ? `. ${ORIGINALS_STAY}` : ""}`);
     if (bar.isConnected) go("object", to);
   };
+  const path = input("New key", { name: "key", value: editable(from.key), required: true, autofocus: true });
+  const picker = verb === "Copy" && (await import("./folder-picker.js"));
   await formDialog(
     { title: `${verb} ${from.key}`, submit: verb, action },
-    verb === "Copy" && input("Bucket", { name: "bucket", value: from.bucket, required: true }),
-    input("New key", { name: "key", value: editable(from.key), required: true, autofocus: true, hint }),
+    picker ? picker.folderPicker(from.bucket, path, (typed) => folderOf(edited(typed))) : path,
+    h("p", { class: "hint" }, hint),
+    verb === "Rename" && originalsStayNotice({ bucket: from.bucket, key: from.key }),
     bar,
   );
 }
 
 /**
- * @param {keyof typeof WAYS} verb
+ * @param {"Copy" | "Rename"} verb
  * @param {{bucket: string, prefix: string}} from
  */
 export async function transferFolder(verb, from) {
-  const { run, doing, done, hint } = WAYS[verb];
-  const { bucket, prefix } = from;
-  let [target, mayReplace] = [from, false];
-  // The listing would find such a key, and work on it a second time.
-  const refuseInside = (/** @type {string} */ key) => {
-    if (target.bucket === bucket && key.startsWith(prefix)) throw new Error("The new place is inside the old folder.");
-  };
-  const action = (/** @type {Values} */ values) => {
-    target = { bucket: values.bucket?.trim() ?? bucket, prefix: typedFolder(values.prefix) };
-    mayReplace = "replace" in values;
-    checkKey(target.prefix);
-    refuseInside(target.prefix);
-  };
-  const isConfirmed = await formDialog(
-    { title: `${verb} ${prefix}`, submit: verb, action },
-    h("p", {}, "This tab works through the objects one by one. Keep it open until the end."),
-    verb === "Copy" && input("Bucket", { name: "bucket", value: bucket, required: true }),
-    input("New path", { name: "prefix", value: editable(prefix), autofocus: true, hint }),
-    check("Replace existing objects", { name: "replace", hint: "Otherwise they stay, and are listed at the end." }),
-  );
-  if (!isConfirmed) return;
-  const isComplete = await new Batch(done).run(doing, async (batch) => {
-    for await (const page of batch.pages({ ...from, withVersions: false })) {
-      await batch.each(page, async (entry) => {
-        const { key, size } = entry;
-        const to = { bucket: target.bucket, key: target.prefix + key.slice(prefix.length) };
-        // The top of a bucket needs no object that marks it as a folder.
-        if (to.key === "" && size === 0) return verb === "Rename" && removeEntry(bucket, entry);
-        refuseInside(to.key);
-        return run({ from: { bucket, key }, to, mayReplace, onProgress: () => batch.throwIfStopped() });
-      });
-    }
+  await (await import("./transfer-selection.js")).transferFolder(verb, from);
+}
+
+/**
+ * Tells a visitor who may not delete versions what a move leaves behind.
+ * @param {{bucket: string, key?: string, prefix?: string}} source
+ */
+export function originalsStayNotice(source) {
+  const place = h("div");
+  const words = `You may not delete versions, so the console makes a copy. ${ORIGINALS_STAY} Both take up space.`;
+  may({ action: "s3:DeleteObjectVersion", ...source }).then(async (isAllowed) => {
+    if (!isAllowed && (await keepsVersions(source.bucket))) fill(place, notice("info", words));
   });
-  go("objects", isComplete ? target : from);
+  return place;
 }
 
 /**

@@ -1,10 +1,13 @@
-// Copies or renames one object on the server, with its metadata, tags, class and encryption.
+// Copies or moves one object on the server, with its metadata, tags, class and encryption.
 
 import { ApiError, isError } from "../../api/http.js";
+import { may } from "../../api/rights.js";
 import { s3, s3Xml } from "../../api/services.js";
+import { session } from "../../api/session.js";
 import { encodeQuery } from "../../lib/route.js";
 import { mapFew } from "../../lib/tasks.js";
 import { element, serialise, text } from "../../lib/xml.js";
+import { removeEntry } from "./removal.js";
 import { CHANGED, headersBelow, readHead } from "./stored.js";
 import { readTags } from "./tags.js";
 
@@ -17,6 +20,7 @@ import { readTags } from "./tags.js";
  * @property {(fraction: number) => void} onProgress called between the parts of a large copy; it throws to stop
  */
 /** @typedef {import("./stored.js").Head} Head */
+/** @typedef {"done" | "original stays"} Outcome the original can stay as an old version, behind a delete marker */
 
 /** The limits of CopyObject and of a multipart upload. */
 const WHOLE_BYTES_MAX = 5 * 2 ** 30;
@@ -29,16 +33,38 @@ const SETTINGS = /^x-amz-(storage-class|website-redirect-location)/;
 const ENCRYPTION = "x-amz-server-side-encryption";
 /** From the weakest to the strongest. */
 const ALGORITHMS = ["AES256", "aws:kms", "aws:kms:dsse"];
-const RENAME_RIGHTS =
-  "In a bucket with versions, a rename also needs s3:DeleteObjectVersion. Without that right, copy and then delete.";
 
 export class KeyTaken extends Error {
   message = "Another object already has the new key.";
 }
 
-/** @param {Transfer} transfer */
-export async function renameObject(transfer) {
+/**
+ * Returns whether two names mean one bucket, as "photos" and "lab:photos" do in the namespace "lab".
+ * @param {string} one
+ * @param {string} other
+ */
+export function isSameBucket(one, other) {
+  const whole = (/** @type {string} */ name) => (name.includes(":") ? name : `${session().namespace}:${name}`);
+  return whole(one) === whole(other);
+}
+
+/**
+ * Returns whether a plain delete keeps the object as an old version.
+ * @param {string} bucket
+ */
+export async function keepsVersions(bucket) {
+  const state = await s3Xml("GET", { bucket, versioning: "" }).catch(() => null);
+  return text(state, "Status") === "Enabled";
+}
+
+/**
+ * Gives an object a new key: in one step if the server can, and otherwise by a copy and a delete.
+ * @param {Transfer} transfer
+ * @returns {Promise<Outcome>}
+ */
+export async function moveObject(transfer) {
   const { from, to } = transfer;
+  if (from.versionId || !isSameBucket(from.bucket, to.bucket)) return copyAndDelete(transfer, await readHead(from));
   const source = encodeURIComponent(`/${from.bucket.replace(/^.*:/, "")}/${from.key}`);
   const headers = {
     "x-amz-rename-source": source,
@@ -49,31 +75,55 @@ export async function renameObject(transfer) {
   };
   try {
     await s3("PUT", { ...to, renameObject: "" }, { headers, silenceSeconds: RENAME_SECONDS_MAX });
+    return "done";
   } catch (error) {
-    if (isError(error, 501)) return renameAcrossShards(transfer);
     if (isError(error, 412)) throw await failedCondition(transfer);
-    if (!(error instanceof ApiError && /^Access Denied\.?$/i.test(error.message))) throw error;
-    throw new ApiError({ ...error, message: `Access denied. ${RENAME_RIGHTS}` });
+    if (!isError(error, 501, "AccessDenied")) throw error;
+    const head = await readHead(from);
+    // A rename takes a version away, which needs s3:DeleteObjectVersion. A delete marker needs no such right.
+    if (isError(error, 501) || hasOwnId(head) || (await keepsVersions(from.bucket)))
+      return copyAndDelete(transfer, head);
+    throw error;
   }
 }
 
-/** @param {Transfer} transfer */
+/**
+ * @param {Transfer} transfer
+ * @returns {Promise<Outcome>}
+ */
 export async function copyObject(transfer) {
   await copy(transfer, await readHead(transfer.from));
+  return "done";
 }
 
-/** @param {Transfer} transfer */
-async function renameAcrossShards(transfer) {
-  const head = await readHead(transfer.from);
+/** @param {Head} head */
+function hasOwnId(head) {
+  return (head["x-amz-version-id"] ?? "null") !== "null";
+}
+
+/**
+ * @param {Transfer} transfer
+ * @param {Head} head
+ * @returns {Promise<Outcome>}
+ */
+async function copyAndDelete(transfer, head) {
+  const { bucket, key, versionId } = transfer.from;
   const isRetained = Date.parse(head["x-amz-object-lock-retain-until-date"] ?? "") > Date.now();
   if (isRetained || head["x-amz-object-lock-legal-hold"] === "ON") {
-    throw new Error("An object with a retention or a legal hold cannot be renamed.");
+    throw new Error("An object with a retention or a legal hold cannot be renamed or moved.");
   }
+  const action = versionId ? "s3:DeleteObjectVersion" : "s3:DeleteObject";
+  if (!(await may({ action, bucket, key }))) throw new Error(`To move or rename this object, you need ${action}.`);
   await copy(transfer, head);
-  await s3("DELETE", transfer.from, { headers: { "if-match": head.etag } }).catch((refusal) => {
-    const reason = isError(refusal, 412) ? CHANGED : refusal.message;
-    throw new ApiError({ ...refusal, message: `The copy is made, but the original was not deleted. ${reason}` });
+  const seen = { etag: head.etag, modified: head["last-modified"] };
+  await removeEntry(bucket, { kind: "object", key, versionId, ...seen }).catch((refusal) => {
+    throw new ApiError({
+      ...refusal,
+      message: `The copy is made, but the original was not deleted. ${refusal.message}`,
+    });
   });
+  if (versionId || !head["x-amz-version-id"]) return "done";
+  return hasOwnId(head) || (await keepsVersions(bucket)) ? "original stays" : "done";
 }
 
 /**
@@ -121,6 +171,7 @@ async function copyInParts(transfer, head) {
   const headers = {
     ...(await settingsOf(transfer, head)),
     ...Object.fromEntries([...headersBelow(head, "x-cairn-stored-"), ...metadata]),
+    "cairn-upload-bytes": head["content-length"],
     "x-amz-tagging": encodeQuery(Object.fromEntries(await readTags(from))) || null,
   };
   const upload = { ...to, uploadId: text(await s3Xml("POST", { ...to, uploads: "" }, { headers }), "UploadId") };
@@ -186,7 +237,7 @@ async function hasStrongerDefault({ from, to }, algorithm) {
     if (isError(error, 404)) return false;
     if (!(error instanceof ApiError && error.status === 403)) throw error;
     // The bucket already holds these bytes with this encryption.
-    if (from.bucket === to.bucket) return false;
+    if (isSameBucket(from.bucket, to.bucket)) return false;
     const message = `To copy an encrypted object to ${to.bucket}, you need s3:GetEncryptionConfiguration there.`;
     throw new ApiError({ ...error, message });
   }

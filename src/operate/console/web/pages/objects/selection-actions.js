@@ -1,0 +1,42 @@
+// The buttons that work on a selection. Their dialogs load at the first click, which keeps the first page small.
+
+import { ifAllowed } from "../../api/rights.js";
+import { h } from "../../lib/dom.js";
+import { currentRoute } from "../../lib/route.js";
+import { button } from "../../ui/button.js";
+import { deleteEntries } from "./delete.js";
+import { Selection } from "./selection.js";
+
+/** @typedef {import("./listing.js").Entry} Entry */
+
+/** @param {{bucket: string, folder: string, chosen: () => Entry[], onChanged: () => void}} list */
+export function selectionActions({ bucket, folder, chosen, onChanged }) {
+  const place = { bucket, prefix: folder };
+  const selection = () => new Selection(place, chosen());
+  const download = async () => (await import("./download-selection.js")).downloadSelection(selection());
+  const transfer = async (/** @type {"Copy" | "Move"} */ verb) =>
+    (await (await import("./transfer-selection.js")).transferSelection(verb, selection())) && onChanged();
+  const tag = async () => (await (await import("./tag-selection.js")).tagSelection(selection())) && onChanged();
+  const remove = async () => chosen().length > 0 && (await deleteEntries(bucket, chosen())) && onChanged();
+
+  const here = (/** @type {string} */ action) => ({ action, ...place });
+  const [read, write] = [here("s3:GetObject"), { action: "s3:PutObject" }];
+  const removal = here(currentRoute().query.get("versions") ? "s3:DeleteObjectVersion" : "s3:DeleteObject");
+  const kind = "quiet";
+  const remover = ifAllowed(removal, button("Delete selected", remove, { kind: "quiet danger", icon: "trash" }));
+  const buttons = [
+    ifAllowed(read, button("Download", download, { kind, icon: "download" })),
+    ifAllowed(
+      [read, write],
+      button("Copy", () => transfer("Copy"), { kind, icon: "copy" }),
+    ),
+    ifAllowed(
+      [read, write, here("s3:DeleteObject")],
+      button("Move", () => transfer("Move"), { kind, icon: "move" }),
+    ),
+    ifAllowed([here("s3:GetObjectTagging"), here("s3:PutObjectTagging")], button("Tag", tag, { kind, icon: "tag" })),
+    remover,
+  ];
+  const deleteChosen = () => void (remover.checkVisibility() && remover.click());
+  return Object.assign(h("div", { class: "row selection-actions" }, buttons), { deleteChosen });
+}
