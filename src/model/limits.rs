@@ -97,7 +97,15 @@ pub const IDENTITY_WAIT_MAX: Duration = Duration::from_millis(500);
 pub const IDENTITY_FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The last use of an access key is recorded at most this often, because each record is a write to the root shard.
-pub const KEY_USE_NOTED_EVERY: Duration = Duration::from_secs(3_600);
+pub const KEY_USE_NOTED_EVERY: Duration = Duration::from_secs(900);
+
+/// Most uses of access keys that wait to be recorded. A further key is recorded at one of its later uses.
+pub(crate) const KEY_USES_WAITING_MAX: usize = 16_384;
+
+/// The pause after a failure to record uses, and the most failures in a row. Together they outlast an outage of the
+/// root shard for longer than a gateway accepts cached keys.
+pub(crate) const KEY_USE_PAUSE: Duration = Duration::from_secs(5);
+pub(crate) const KEY_USE_ATTEMPTS_MAX: u32 = 120;
 
 /// Longest session token. The head of a request has 8 KiB, and needs room for the rest.
 pub const TOKEN_BYTES_MAX: usize = 4_000;

@@ -115,3 +115,6 @@ pub const OPENID_POLICIES_MAX: usize = 100;
 pub const CLAIMED_NAMES_MAX: usize = 1_000;
 /// The time that a person has for the provider's own sign-in page.
 pub const CODE_FLOW_MAX: Duration = Duration::from_secs(15 * 60);
+
+/// Longest name of an access key. It must fit into a row of a table.
+pub const KEY_NAME_CHARACTERS_MAX: usize = 64;

@@ -1,6 +1,7 @@
 //! Authenticates a call to Alibaba's STS, and hands it to `cairn-iam`.
 
 use cairn_iam::{Parameters, QueryCall};
+use cairn_model::identity::UsedService;
 use cairn_s3::S3Error;
 use cairn_s3::auth::RpcClaim;
 use cairn_s3::oss::rpc::rpc_response;
@@ -17,7 +18,7 @@ pub(super) async fn serve_alibaba_sts(incoming: &IncomingRequest<'_>, form: &[u8
     // This comes first, because it limits the number of parameters.
     let parameters = Parameters::parse(head.query, form)?;
     let RpcClaim { claim, action } = RpcClaim::parse(&head, form, gateway.context().clock.wall())?;
-    let Authenticated { caller, signature, .. } = verify_claim(gateway, claim).await?;
+    let Authenticated { caller, signature, .. } = verify_claim(gateway, claim, UsedService::Sts).await?;
     incoming.report_caller(&caller);
     incoming.arrival.admit().await?;
     let exchange = incoming.exchange(caller, signature);

@@ -1,5 +1,6 @@
 //! Finds out who sent a request, and verifies the signature.
 
+use cairn_model::identity::UsedService;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service, SignatureFacts};
 use cairn_s3::dialect::Dialect;
 use cairn_s3::form::FormFields;
@@ -24,8 +25,12 @@ pub(super) async fn authenticate(
     service: Service,
 ) -> Result<Authenticated, S3Error> {
     let now = gateway.context().clock.wall();
+    let used = match service {
+        Service::S3 => UsedService::S3,
+        Service::Query { .. } => query_service(head),
+    };
     let context = ClaimContext { service, addressing: &gateway.settings().addressing, now };
-    let sender = verify_claim(gateway, Claim::parse(head, &gateway.settings().auth, &context)?).await?;
+    let sender = verify_claim(gateway, Claim::parse(head, &gateway.settings().auth, &context)?, used).await?;
     // Version 2 and OSS sign the bucket's name, but not the host. The signer meant a bucket of the signer's own
     // namespace.
     if head.hosted_bucket().is_some_and(|hosted| hosted.namespace != sender.caller.namespace())
@@ -41,13 +46,20 @@ pub(super) async fn authenticate(
     Ok(sender)
 }
 
+/// Tells IAM from STS by the scope of the signature.
+fn query_service(head: &RequestHead<'_>) -> UsedService {
+    let signature = head.headers.get(http::header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+    if signature.is_some_and(|text| text.contains("/iam/aws4_request")) { UsedService::Iam } else { UsedService::Sts }
+}
+
 /// Verifies the signature in the fields of a posted form.
 pub(super) async fn authenticate_form(gateway: &Gateway, fields: &FormFields) -> Result<Authenticated, S3Error> {
-    verify_claim(gateway, Claim::parse_form(fields, &gateway.settings().auth, gateway.context().clock.wall())?).await
+    let claim = Claim::parse_form(fields, &gateway.settings().auth, gateway.context().clock.wall())?;
+    verify_claim(gateway, claim, UsedService::S3).await
 }
 
 /// Verifies that the sender is who the request claims. Every authenticated [`Caller`] comes from here.
-pub(super) async fn verify_claim(gateway: &Gateway, claim: Claim) -> Result<Authenticated, S3Error> {
+pub(super) async fn verify_claim(gateway: &Gateway, claim: Claim, used: UsedService) -> Result<Authenticated, S3Error> {
     let claim = match claim {
         Claim::Anonymous(claim) => {
             return Ok(Authenticated { caller: Caller::Anonymous, signature: None, proof: claim.into_body() });
@@ -56,7 +68,7 @@ pub(super) async fn verify_claim(gateway: &Gateway, claim: Claim) -> Result<Auth
     };
     let identity = gateway.identities().find_usable(claim.access_key(), claim.session_token()).await?;
     let verified = claim.verify(identity.secret(), gateway.signing_keys())?;
-    gateway.identities().note_use(&identity);
+    gateway.identities().note_use(&identity, used);
     let signature = Some(verified.facts());
     Ok(Authenticated { caller: Caller::Authenticated(identity), signature, proof: verified.into_body() })
 }

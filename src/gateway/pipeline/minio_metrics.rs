@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cairn_http_server::entrance::Client;
 use cairn_iam::minio::PrometheusToken;
-use cairn_model::identity::AdminValues;
+use cairn_model::identity::{AdminValues, UsedService};
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use http::Method;
 use http::header::AUTHORIZATION;
@@ -53,7 +53,7 @@ pub(super) async fn admit_scrape(
     if !token.is_signed_with(identity.secret().expose().as_bytes()) {
         return Err(denied());
     }
-    gateway.identities().note_use(&identity);
+    gateway.identities().note_use(&identity, UsedService::Admin);
     let caller = Caller::Authenticated(Arc::clone(&identity));
     caller_slot.get_or_init(|| KnownCaller { namespace: Some(caller.namespace()), caller });
     let values = AdminValues { caller: &identity, client, headers: head.headers, now };

@@ -166,6 +166,9 @@ pub const MINIO_LIFECYCLE_FORMAT: FormatNumber = FormatNumber(3);
 /// From this format on, a feed row has the metadata that its event shows, and refused events can be set aside.
 pub const EVENT_DETAILS_FORMAT: FormatNumber = FormatNumber(3);
 
+/// From this format on, any access key can have a name and an expiry, and gateways record its uses in batches.
+pub const KEY_TERMS_FORMAT: FormatNumber = FormatNumber(3);
+
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.
 pub const STAND_IN_FORMAT: FormatNumber = FormatNumber(CURRENT_FORMAT.0 + 1);

@@ -61,6 +61,9 @@ pub const ACTIVE_KEYS_PER_USER_MAX: usize = 2;
 /// Maximum number of access keys, active or not, per user or account. It is small because one command reads them all.
 pub const ACCESS_KEYS_PER_USER_MAX: usize = 16;
 
+/// Maximum number of uses in one `NoteKeyUse`. Each takes one write.
+pub const KEY_USES_PER_COMMAND_MAX: usize = 512;
+
 /// Maximum number of service accounts per user or account. One command renames a user with all keys.
 pub const SERVICE_ACCOUNTS_PER_USER_MAX: usize = 256;
 

@@ -6,7 +6,7 @@ use cairn_catalog::command::TypedCommand;
 use cairn_catalog::query::{AccessKeyFound, FindAccessKey, NamedAccount, TypedQuery};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::boxed;
-use cairn_types::CanonicalId;
+use cairn_types::{CanonicalId, UnixMillis};
 
 use super::disk_control::DiskControl;
 use super::error::{AdminError, Entity};
@@ -26,14 +26,16 @@ pub struct Administrator {
     pub(super) own_account: AccountReference,
     /// Names the access key or the certificate that came with the request, for the log.
     pub credential: String,
+    /// When the access key behind the request expires.
+    pub key_expires: Option<UnixMillis>,
     /// The account that the operation changes. It is set once [`Administrator::require_home`] has allowed the change.
     pub(super) changed_account: OnceLock<CanonicalId>,
 }
 
 impl Administrator {
     pub fn new(model: Model, disks: Arc<dyn DiskControl>, sender: ProvenSender) -> Self {
-        let ProvenSender { account, credential } = sender;
-        Self { model, disks, own_account: account, credential, changed_account: OnceLock::new() }
+        let ProvenSender { account, credential, key_expires } = sender;
+        Self { model, disks, own_account: account, credential, key_expires, changed_account: OnceLock::new() }
     }
 
     pub async fn ask<Q: TypedQuery>(&self, query: Q) -> Result<Q::Answer, MetadataError> {

@@ -2,6 +2,7 @@
 
 use cairn_s3::address::Addressing;
 use cairn_s3::auth::AuthSettings;
+use cairn_types::UnixMillis;
 
 use super::names::AccountReference;
 
@@ -17,11 +18,13 @@ pub struct ProvenSender {
     pub account: AccountReference,
     /// Names the access key or the certificate that came with the request, for the log.
     pub credential: String,
+    /// When the access key behind the request expires.
+    pub key_expires: Option<UnixMillis>,
 }
 
 impl ProvenSender {
     pub fn new(account: &str, credential: String) -> Self {
         let account = AccountReference::parse(account).expect("the name or id of an existing account is valid");
-        Self { account, credential }
+        Self { account, credential, key_expires: None }
     }
 }

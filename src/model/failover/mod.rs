@@ -10,4 +10,4 @@ mod standing;
 
 pub use copied_bucket::{COPY_DOCUMENT, is_copy};
 pub use deleted::{FormerHolder, former_holder, note_deletion, was_deleted};
-pub use standing::{Standing, require_format_of_copy, standing};
+pub use standing::{Standing, is_carried, require_format_of_copy, standing};

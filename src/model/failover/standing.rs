@@ -58,6 +58,13 @@ pub async fn require_format_of_copy(
     Ok(())
 }
 
+/// Returns whether the account exists in another region too.
+#[boxed]
+pub async fn is_carried(model: &Model, account: &CanonicalId) -> Result<bool, MetadataError> {
+    let all = homes::read_all(model.metadata(), model.context().clock.now() + CATALOG_WAIT_MAX).await?;
+    Ok(all.into_iter().any(|(_, homes)| homes.home_of(account).is_some()))
+}
+
 /// Returns whether an account can be changed here. Call this only right before changing the account, because the call
 /// has a side effect. If the link to the account's home was removed (`region remove`), this call marks the account as
 /// no longer carried. The copy here can then be changed.

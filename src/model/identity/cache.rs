@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use cairn_catalog::command::NoteKeyUse;
-use cairn_metadata::{MetadataClient, Route};
+use cairn_catalog::command::KeyUse;
+use cairn_metadata::MetadataClient;
 use cairn_runtime::collections::FixedMap;
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_s3::S3Error;
@@ -19,6 +19,7 @@ use self::sessions::KeptSession;
 use super::Identity;
 use super::lookup::{Finder, LookupError, Subject};
 use super::token::TokenKey;
+use super::uses::{UseRecorder, UsedService};
 use crate::MinioRules;
 use crate::accounts::Accounts;
 use crate::cluster_key::ClusterKey;
@@ -43,6 +44,7 @@ struct Shared {
     finder: Finder,
     accounts: Accounts,
     token_key: TokenKey,
+    uses: Arc<UseRecorder>,
     kept: RwLock<FixedMap<Subject, Arc<Kept>>>,
     /// Access key ids that the catalog did not find, each with the time of the lookup. Clients choose these ids, so the
     /// map has a small bound.
@@ -75,6 +77,7 @@ impl Identities {
         let directory = Directory::new(context.clone(), metadata.clone(), make_client(&context, &key));
         Self(Arc::new(Shared {
             accounts: Accounts::new(context.clone(), metadata.clone()),
+            uses: UseRecorder::new(context.clone(), metadata.clone()),
             context,
             token_key: TokenKey::new(&key, cluster),
             finder: Finder { metadata, key, directory, minio_rules },
@@ -154,13 +157,11 @@ impl Identities {
     }
 
     /// Records in the background that the access key has signed a request, if the last record is old enough.
-    pub fn note_use(&self, identity: &Identity) {
-        let Context { clock, tasks, .. } = &self.0.context;
-        let Some(due) = identity.take_due_use(clock.wall()) else { return };
-        let note = NoteKeyUse { id: due.to_owned(), ..NoteKeyUse::default() };
-        let (metadata, deadline) = (self.0.finder.metadata.clone(), clock.now() + IDENTITY_WAIT_MAX);
-        // After a failure, the next refresh of the identity makes the record due again.
-        tasks.spawn("key use", OnExit::Ignore, async move { drop(metadata.submit(Route::ROOT, note, deadline).await) });
+    pub fn note_use(&self, identity: &Identity, service: UsedService) {
+        let at = self.0.context.clock.wall();
+        let Some(key) = identity.take_due_use(at) else { return };
+        let service = service.name().to_owned();
+        self.0.uses.record(KeyUse { id: key.id.clone(), created: key.created, at, service, ..KeyUse::default() });
     }
 
     /// Refreshes an identity in a task of its own, unless such a task is already running.

@@ -99,7 +99,7 @@ impl Identity {
             secret: key.unwrap(SecretOwner::of_row(id, &row), &row.wrapped_secret)?,
             is_service_account: row.service.is_some(),
             needs_token: row.session.is_some() || row.expires.is_some(),
-            expires: row.service.as_ref().map_or(row.expires, |service| service.expires),
+            expires: row.end(),
             last_used: row.last_used,
             // A shard that sends `grants` also knows `NoteKeyUse`.
             may_note_use: AtomicBool::new(grants.is_some()),
@@ -251,9 +251,12 @@ impl Identity {
         self.key.as_ref().is_some_and(|key| key.is_service_account)
     }
 
-    /// Returns when the stored access key behind the credentials expires.
+    /// Returns when the stored access key behind the credentials expires. For a role, that key has assumed it.
     pub fn key_expires(&self) -> Option<UnixMillis> {
-        self.key.as_ref()?.expires
+        match &self.key {
+            Some(key) => key.expires,
+            None => self.token()?.key_expires,
+        }
     }
 
     /// Returns the latest end that the role allows for this session; `None` for any other caller.
@@ -272,12 +275,12 @@ impl Identity {
         }
     }
 
-    /// Returns the id of the access key if its use is due to be recorded. Later calls return `None`.
+    /// Returns the access key if its use is due to be recorded. Later calls return `None`.
     #[inline]
-    pub(super) fn take_due_use(&self, now: UnixMillis) -> Option<&str> {
+    pub(super) fn take_due_use(&self, now: UnixMillis) -> Option<&KeySource> {
         let key = self.key.as_ref()?;
         let is_due = key.last_used.is_none_or(|used| now.since(used) >= KEY_USE_NOTED_EVERY);
-        (is_due && key.may_note_use.swap(false, Ordering::Relaxed)).then_some(&key.source.id)
+        (is_due && key.may_note_use.swap(false, Ordering::Relaxed)).then_some(&key.source)
     }
 
     /// Checks that the credentials may be used now. `token` is the session token of the request, if it has one.

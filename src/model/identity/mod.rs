@@ -22,6 +22,7 @@ mod openid;
 mod permissions;
 mod sign_in;
 mod token;
+mod uses;
 
 pub use admin_rights::{AdminRight, AdminValues};
 pub use built_in::{BUILT_IN_POLICIES, BUILT_IN_PREFIX, built_in_policy, policy_allowing};
@@ -35,3 +36,4 @@ pub use minio::{
 pub use openid::{OpenIdSettings, OpenIdSource};
 pub use permissions::Permissions;
 pub use token::{DirectorySource, FirstCaller, KeyPrefix, KeySource, RoleSource, Source, TemporaryCredentials, Token};
+pub use uses::UsedService;

@@ -80,6 +80,8 @@ record! {
         /// The unique ids of the managed session policies that have [strict ones](cairn_policy::is_strict_id). A name
         /// without an id here means the policy that had the name when the upgrade to format 3 was finished.
         15 => pub policy_ids: Vec<String>,
+        /// When the access key expires that has assumed this role, or the first role of the chain (format 3).
+        16 => pub key_expires: Option<UnixMillis>,
     }
 }
 

@@ -4,7 +4,7 @@ use cairn_catalog::command::{self, PutAccount, VersionCheck};
 use cairn_catalog::format::COMPARTMENT_FORMAT;
 use cairn_catalog::query::{self, NamedAccount};
 use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
-use cairn_iam::store::Transaction;
+use cairn_iam::store::{KeyTerms, Transaction};
 use cairn_model::admin::{
     AccountName, AccountReference, AdminError, Administrator, Done, Email, EnabledState, Entity, LISTED_MAX,
     NamespaceName, Perform,
@@ -184,6 +184,11 @@ impl Perform for CreateAccount {
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<AccountCreated, AdminError> {
+        if let Some(end) = by.key_expires {
+            return Err(AdminError::Denied(format!(
+                "your access key expires at {end}, and the first key of an account does not: use a key without an expiry"
+            )));
+        }
         let context = by.model.context();
         let id = CanonicalId { digits: hex::encode(context.entropy.bytes::<32>()) };
         let row = AccountRow {
@@ -194,7 +199,8 @@ impl Perform for CreateAccount {
             ..AccountRow::default()
         };
         let row = put_new(by, &id, row, &self.name).await?;
-        let pair = add_key(&mut Transaction::of(&by.model, &id.digits).await?, "").await?;
+        let mut store = Transaction::of(&by.model, &id.digits).await?;
+        let pair = add_key(&mut store, "", &KeyTerms::default()).await?;
         Ok(AccountCreated {
             account_id: row.account.to_string(),
             canonical_id: id.digits,

@@ -11,7 +11,7 @@ pub(crate) async fn to_change(
     by: &Administrator,
     account: Option<&AccountReference>,
 ) -> Result<Transaction, AdminError> {
-    Transaction::open(&by.model, by.account_to_change(account).await?).await
+    Ok(Transaction::open(&by.model, by.account_to_change(account).await?).await?.for_key_until(by.key_expires))
 }
 
 /// Returns all groups, roles or LDAP entries. Their number is limited, so their lists have no pages.

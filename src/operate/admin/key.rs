@@ -1,12 +1,13 @@
 //! Operations on access keys.
 
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
-use cairn_iam::store::{HolderKind, Transaction};
+use cairn_iam::store::{HolderKind, KeyTerms, Transaction, UseHistory};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, EnabledState, Entity, Perform, UserName};
 use cairn_model::identity::KeyPair;
 use cairn_runtime::boxed;
 use cairn_s3::auth::SecretKey;
+use cairn_types::UnixMillis;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -19,6 +20,12 @@ pub struct CreateKey {
     pub account: Option<AccountReference>,
     /// The user who will own the access key. `None` creates a key of the account itself.
     pub user: Option<UserName>,
+    /// A name by which people tell the key from others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// When the key stops working, in ISO 8601. `None` means never.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -30,6 +37,11 @@ pub struct KeyCreated {
     pub access_key: String,
     /// The secret of the access key. No later answer shows it again.
     pub secret_key: ShownSecret,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// When the key expires, in ISO 8601.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
 }
 
 /// Lists the access keys of a user, or of the account itself.
@@ -71,13 +83,24 @@ pub struct KeyInfo {
     /// Whether `mc admin` has made the key as a service account.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub service_account: bool,
-    /// When a service account expires, in ISO 8601.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// When the key expires, in ISO 8601.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<String>,
+    /// Whether the expiry has passed. The key is then refused, whatever its state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub expired: bool,
+    /// The last recorded use, in ISO 8601. Uses in the following 15 minutes are not recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_used: Option<String>,
+    /// Whether the key is known to be unused. Without this field and `last_used`, the last use is unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_used: bool,
 }
 
 impl KeyInfo {
-    fn of(access_key: String, row: AccessKeyRow) -> Self {
+    pub(crate) fn of(access_key: String, row: &AccessKeyRow, history: UseHistory, now: UnixMillis) -> Self {
         Self {
             access_key,
             user_name: some_name(&row.user),
@@ -87,7 +110,11 @@ impl KeyInfo {
             },
             created: row.created.to_string(),
             service_account: row.service.is_some(),
-            expires: row.service.and_then(|service| service.expires).map(|time| time.to_string()),
+            name: some_name(row.given_name()),
+            expires: row.end().map(|time| time.to_string()),
+            expired: row.has_expired(now),
+            last_used: row.last_used.map(|time| time.to_string()),
+            never_used: history.was_never_used(row),
         }
     }
 }
@@ -101,15 +128,15 @@ pub(crate) fn owner_of_keys(account: Option<&AccountReference>, user: Option<&Us
     }
 }
 
-/// Converts a user's name from a row, where an empty name means the account itself.
-fn some_name(user: &str) -> Option<String> {
-    (!user.is_empty()).then(|| user.to_owned())
+/// Converts the name of a user or of a key from a row, where an empty name means none.
+pub(crate) fn some_name(name: &str) -> Option<String> {
+    (!name.is_empty()).then(|| name.to_owned())
 }
 
 /// Creates an access key for a user, or for the account itself if `user` is empty.
-pub(crate) async fn add_key(store: &mut Transaction, user: &str) -> Result<KeyPair, AdminError> {
+pub(crate) async fn add_key(store: &mut Transaction, user: &str, terms: &KeyTerms) -> Result<KeyPair, AdminError> {
     let pair = KeyPair::generate(&store.model.context().entropy);
-    transact!(store, store.add_key(user, &pair, None).await?);
+    transact!(store, store.add_key_like(user, &pair, terms.of_key()).await?);
     Ok(pair)
 }
 
@@ -132,12 +159,15 @@ impl Perform for CreateKey {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<KeyCreated, AdminError> {
         let mut store = to_change(by, self.account.as_ref()).await?;
-        let pair = add_key(&mut store, self.user.as_ref().map_or("", UserName::as_str)).await?;
+        let terms = KeyTerms::named(self.name.as_deref())?.expiring(self.expires.as_deref())?;
+        let pair = add_key(&mut store, self.user.as_ref().map_or("", UserName::as_str), &terms).await?;
         Ok(KeyCreated {
             account_id: store.account.row.account.to_string(),
             user_name: self.user.map(String::from),
             access_key: pair.access_key,
             secret_key: ShownSecret::new(pair.secret),
+            name: some_name(&terms.of_key().name),
+            expires: terms.expires().map(|time| time.to_string()),
         })
     }
 }
@@ -156,7 +186,8 @@ impl Perform for ListKeys {
             store.holder(HolderKind::User, user.as_str()).await?;
         }
         let keys = store.keys_of(self.user.as_ref().map_or("", UserName::as_str)).await?;
-        Ok(KeyList { keys: keys.into_iter().map(|(id, row)| KeyInfo::of(id, row)).collect() })
+        let history = store.use_history().await?;
+        Ok(KeyList { keys: keys.into_iter().map(|(id, row)| KeyInfo::of(id, &row, history, store.now())).collect() })
     }
 }
 
@@ -174,12 +205,13 @@ impl Perform for SetKeyState {
             EnabledState::Active => AccessKeyState::Active,
             EnabledState::Disabled => AccessKeyState::Inactive,
         };
+        let history = store.use_history().await?;
         let row = transact!(store, {
             let row = AccessKeyRow { state, ..store.key(&self.access_key).await? };
             store.put_key(&self.access_key, row.clone()).await?;
             row
         });
-        Ok(KeyInfo::of(self.access_key, row))
+        Ok(KeyInfo::of(self.access_key, &row, history, store.now()))
     }
 }
 

@@ -3,8 +3,8 @@
 //! This is an operation of its own, so that a gateway of an earlier release refuses the request as a whole, and never
 //! answers it with a generated key.
 
-use cairn_catalog::rows::AccessKeyState;
-use cairn_iam::store::Transaction;
+use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
+use cairn_iam::store::{KeyTerms, Transaction};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Perform, UserName};
 use cairn_model::identity::{ChosenPair, KeyPair, PairRules};
@@ -12,7 +12,7 @@ use cairn_runtime::boxed;
 use cairn_s3::auth::SecretKey;
 use serde::{Deserialize, Serialize};
 
-use super::key::{ShownSecret, owner_of_keys};
+use super::key::{ShownSecret, owner_of_keys, some_name};
 use crate::identities::to_change;
 
 /// Gives a user, or the account itself, a fixed key pair. A repeated request succeeds and changes nothing. An existing
@@ -25,6 +25,12 @@ pub struct ImportKey {
     pub user: Option<UserName>,
     pub access_key: String,
     pub secret_key: ShownSecret,
+    /// A name by which people tell the key from others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// When the key stops working, in ISO 8601. `None` means never.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
 }
 
 /// Leaves out the secret, because the output of a set-up script often ends up in a log.
@@ -37,6 +43,11 @@ pub struct KeyImported {
     pub access_key: String,
     /// False if the owner had this key pair already.
     pub is_new: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// When the key expires, in ISO 8601.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<String>,
 }
 
 impl Perform for ImportKey {
@@ -57,11 +68,12 @@ impl Perform for ImportKey {
         let pair = KeyPair { access_key: self.access_key, secret: SecretKey::new(self.secret_key.expose().to_owned()) };
         let mut store = to_change(by, self.account.as_ref()).await?;
         let user = self.user.as_ref().map_or("", UserName::as_str);
-        let is_new = transact!(
+        let terms = KeyTerms::named(self.name.as_deref())?.expiring(self.expires.as_deref())?;
+        let (row, is_new) = transact!(
             store,
-            match store.add_key(user, &pair, None).await {
-                Err(AdminError::Exists(_)) => require_same_key(by, &store, user, &pair).await.map(|()| false)?,
-                added => added.map(|_| true)?,
+            match store.add_key_like(user, &pair, terms.of_key()).await {
+                Err(AdminError::Exists(_)) => (same_key(by, &store, user, &pair, &terms).await?, false),
+                added => (added?, true),
             }
         );
         Ok(KeyImported {
@@ -69,6 +81,8 @@ impl Perform for ImportKey {
             user_name: self.user.map(String::from),
             access_key: pair.access_key,
             is_new,
+            name: some_name(&row.name),
+            expires: row.end().map(|time| time.to_string()),
         })
     }
 }
@@ -80,13 +94,15 @@ fn check(pair: ChosenPair<'_>) -> Result<(), AdminError> {
     fault.map_or(Ok(()), |fault| Err(AdminError::BadKeyPair(fault)))
 }
 
-/// Fails unless the stored key with the id of `pair` is active, and has this owner and this secret.
-async fn require_same_key(
+/// Returns the stored key with the id of `pair`. Fails unless it works, has this owner and this secret, and expires no
+/// later than `terms` say. An earlier expiry passes, because a script that asks for "90 days" must be able to run again.
+async fn same_key(
     by: &Administrator,
     store: &Transaction,
     user: &str,
     pair: &KeyPair,
-) -> Result<(), AdminError> {
+    terms: &KeyTerms,
+) -> Result<AccessKeyRow, AdminError> {
     let stored = by.key(&pair.access_key).await?.key;
     let how = if stored.account != store.account.id
         || stored.user != user
@@ -96,11 +112,15 @@ async fn require_same_key(
         "and belongs to another account or user: choose another id"
     } else if !store.has_secret(&pair.access_key, &stored, &pair.secret) {
         "with another secret: choose another id, or run `cairn admin key delete` first"
+    } else if stored.has_expired(store.now()) {
+        "but has expired: choose another key pair"
+    } else if terms.expires().is_some_and(|end| stored.outlasts(end)) {
+        "and lasts longer. An expiry cannot change: choose another id, or run `cairn admin key delete` first"
     } else if stored.state != AccessKeyState::Active {
         // A script that runs at every start must not undo a revocation.
         "but is disabled: `cairn admin key enable` lets it work again"
     } else {
-        return Ok(());
+        return Ok(stored);
     };
     Err(AdminError::KeyDiffers { id: pair.access_key.clone(), how })
 }

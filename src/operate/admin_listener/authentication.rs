@@ -4,7 +4,7 @@
 use cairn_http_server::entrance::Client;
 use cairn_model::Model;
 use cairn_model::admin::{AdminError, PATH_PREFIX, ProvenSender, SERVICE, SignatureRules};
-use cairn_model::identity::{AdminRight, AdminValues};
+use cairn_model::identity::{AdminRight, AdminValues, UsedService};
 use cairn_model::kms::ROOT_ACCOUNT;
 use cairn_s3::auth::{AuthScheme, Claim, ClaimContext, Service};
 use cairn_s3::payload::BodyProof;
@@ -88,7 +88,7 @@ async fn verify_signature(
     if !matches!(verified.into_body(), BodyProof::Sha256(signed) if signed == body_sha256) {
         return Err(denied("the signature does not cover the body"));
     }
-    model.identities().note_use(&identity);
+    model.identities().note_use(&identity, UsedService::Admin);
     let operation = parts.uri.path().trim_start_matches(PATH_PREFIX);
     let right = match right {
         Right::Everybody | Right::Viewer => AdminRight::to_view(operation),
@@ -102,7 +102,7 @@ async fn verify_signature(
     if let Some(ConsoleVisitor { request_id }) = parts.extensions.get() {
         credential += &format!(" in the console at {}, request {request_id}", client.address);
     }
-    Ok(ProvenSender::new(&account.digits, credential))
+    Ok(ProvenSender { key_expires: identity.key_expires(), ..ProvenSender::new(&account.digits, credential) })
 }
 
 fn denied(reason: &str) -> AdminError {

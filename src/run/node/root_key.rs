@@ -23,6 +23,7 @@ pub async fn is_valid(client: &MetadataClient, key: &ClusterKey, pair: &RootPair
             let secret = key.unwrap(SecretOwner::of_row(&pair.access_key, &found.key), &found.key.wrapped_secret);
             Ok(found.key.state == AccessKeyState::Active
                 && found.key.service.is_none()
+                && found.key.valid_until.is_none()
                 && secret.is_ok_and(|secret| secret.expose() == pair.secret_key))
         }
         Err(MetadataError::Refused(Refusal::NoSuchEntity)) => Ok(false),
@@ -109,7 +110,7 @@ async fn put(
 ) -> Result<Vec<String>> {
     let mut others = keys_of(session.client(), account, deadline).await?;
     others.retain(|(id, _)| *id != pair.access_key);
-    others.sort_by_key(|(_, row)| std::cmp::Reverse(row.created));
+    others.sort_by_key(|(_, row)| (row.valid_until.is_some(), std::cmp::Reverse(row.created)));
     let (active, inactive): (Vec<_>, Vec<_>) =
         others.into_iter().partition(|(_, row)| row.state == AccessKeyState::Active);
     let mut made_room = Vec::new();

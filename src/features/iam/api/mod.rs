@@ -57,7 +57,7 @@ pub(crate) async fn answer(model: &Model, call: QueryCall<'_>) -> Result<(&'stat
         return Err(AdminError::Denied("IAM takes only access keys, roles and LDAP users".to_owned()).into());
     }
     let (account, _) = caller.principal().account().expect("a signed call has an account");
-    let mut store = Transaction::of(model, &account.digits).await?;
+    let mut store = Transaction::of(model, &account.digits).await?.for_key_until(caller.key_expires());
     store.require_upgrade()?;
     if ["Get", "List", "Simulate"].iter().any(|verb| name.starts_with(verb)) {
         return Ok((name, attempt(&mut store, call, action).await?.0));

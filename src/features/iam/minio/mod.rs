@@ -36,6 +36,7 @@ use self::Secrecy::{Answer, Both, Neither, Request};
 pub(crate) use self::policies::canned_names;
 pub use self::prometheus_token::PrometheusToken;
 pub use self::rights::MinioUser;
+pub(crate) use self::rights::is_call_denied;
 pub(crate) use self::turns::Derivations;
 pub use self::upper::{PlainCall, UpperCalls};
 use crate::limits::{MINIO_BODY_BYTES_MAX, MINIO_IMPORT_BYTES_MAX};
@@ -153,7 +154,7 @@ impl Iam {
             Some(user) => (Some(self.derivations.turn_of(user.id.clone()).await?), user.account.as_str()),
             None => (None, ROOT_ACCOUNT),
         };
-        let mut store = Transaction::of(&self.model, account).await?;
+        let mut store = Transaction::of(&self.model, account).await?.for_key_until(values.caller.key_expires());
         store.require_upgrade()?;
         let body = self.plain_body(&call).await?;
         let own_key = values.caller.access_key().unwrap_or_default();

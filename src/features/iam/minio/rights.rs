@@ -9,7 +9,9 @@
 use cairn_catalog::query::Grants;
 use cairn_model::admin::AdminError;
 use cairn_model::identity::{AdminValues, BUILT_IN_PREFIX, Identity, Permissions};
-use cairn_policy::{AccessedResource, Action, Decision, Denied, IdentityPolicy, Principal, covers_action_name};
+use cairn_policy::{
+    AccessedResource, Action, Decision, Denied, IdentityPolicy, Principal, RequestContext, covers_action_name,
+};
 use cairn_runtime::boxed;
 use serde_json::{Value, json};
 
@@ -197,7 +199,19 @@ fn refusal(action: &str, verdict: Verdict, user: &Holder) -> AdminError {
 
 /// Decides `action`. A policy that cannot be read denies it.
 pub(super) fn verdict(documents: &[&[u8]], action: &str, values: &AdminValues<'_>) -> Verdict {
-    let own = values.caller.permissions();
+    verdict_for(values.caller.permissions(), documents, action, values)
+}
+
+/// Returns whether the policies of a user deny the call with this name, such as `add-service-account`.
+pub(crate) fn is_call_denied(own: &Permissions, grants: &Grants, call: &str, values: &dyn RequestContext) -> bool {
+    let granted = grants.policies.iter().chain(&grants.boundary);
+    let documents: Vec<&[u8]> =
+        granted.filter(|policy| !policy.name.starts_with(BUILT_IN_PREFIX)).map(|policy| &policy.document[..]).collect();
+    let action = ACTIONS.iter().find(|(name, ..)| *name == call);
+    action.is_none_or(|(_, action, _)| verdict_for(own, &documents, action, values) == Verdict::Denied)
+}
+
+fn verdict_for(own: &Permissions, documents: &[&[u8]], action: &str, values: &dyn RequestContext) -> Verdict {
     let mut permissions = Permissions { tags: own.tags.clone(), ..Permissions::bare(own.principal.clone()) };
     for document in documents {
         let Ok(mut policy) = serde_json::from_slice::<Value>(document) else { return Verdict::Denied };

@@ -1,15 +1,17 @@
 //! Access keys and service accounts. An empty user name stands for the account itself.
 
+use cairn_catalog::format::KEY_TERMS_FORMAT;
 use cairn_catalog::limits::SERVICE_ACCOUNTS_PER_USER_MAX;
 use cairn_catalog::query::{FindAccessKey, ListAccessKeys};
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, ServiceAccount};
-use cairn_model::SecretOwner;
 use cairn_model::admin::{AdminError, Entity, LISTED_MAX};
+use cairn_model::failover::{is_carried, require_format_of_copy};
 use cairn_model::identity::KeyPair;
+use cairn_model::{SecretOwner, unfinished_upgrade};
 use cairn_runtime::boxed;
 use cairn_s3::auth::SecretKey;
 
-use super::{Holder, HolderKind, Transaction};
+use super::{Holder, HolderKind, Transaction, UseHistory};
 
 impl Transaction {
     /// Returns a user's keys with the service accounts, but without the keys that this transaction has deleted.
@@ -34,13 +36,27 @@ impl Transaction {
         row.ok_or_else(|| AdminError::NotFound(Entity::Key(id.to_owned())))
     }
 
+    pub async fn use_history(&self) -> Result<UseHistory, AdminError> {
+        Ok(UseHistory { is_carried: is_carried(&self.model, &self.account.id).await? })
+    }
+
     /// Stores `pair` as an active key. Fails with [`AdminError::Exists`] if its id is in use.
-    #[boxed]
     pub async fn add_key(
         &mut self,
         user: &str,
         pair: &KeyPair,
         service: Option<ServiceAccount>,
+    ) -> Result<AccessKeyRow, AdminError> {
+        self.add_key_like(user, pair, AccessKeyRow { service, ..AccessKeyRow::default() }).await
+    }
+
+    /// Like [`Transaction::add_key`], for a key with the kind, the name and the expiry of `terms`.
+    #[boxed]
+    pub async fn add_key_like(
+        &mut self,
+        user: &str,
+        pair: &KeyPair,
+        terms: AccessKeyRow,
     ) -> Result<AccessKeyRow, AdminError> {
         if !user.is_empty() {
             self.holder(HolderKind::User, user).await?;
@@ -52,8 +68,21 @@ impl Transaction {
         if !pair.access_key.is_ascii() {
             self.require_minio_users("An access key that is not ASCII").await?;
         }
+        let upgrade = unfinished_upgrade(&self.model, KEY_TERMS_FORMAT).await?;
+        if terms.has_terms() {
+            if terms.has_expired(self.now()) {
+                return Err(AdminError::Invalid("the expiry must be a time in the future".to_owned()));
+            }
+            // An older gateway, here or in the other region, would accept the key after its expiry.
+            if let Some(advice) = upgrade {
+                let feature = "An access key with a name or an expiry";
+                return Err(AdminError::NeedsUpgrade(format!("{feature} needs a finished upgrade. {advice}")));
+            }
+            require_format_of_copy(&self.model, &self.account.id, KEY_TERMS_FORMAT).await?;
+        }
+        let has_use_history = upgrade.is_none();
         let mut row =
-            AccessKeyRow { account: self.account.id.clone(), user: user.to_owned(), service, ..Default::default() };
+            AccessKeyRow { account: self.account.id.clone(), user: user.to_owned(), has_use_history, ..terms };
         self.set_secret(&pair.access_key, &mut row, &pair.secret);
         self.put_key(&pair.access_key, row.clone()).await.map(|()| row)
     }
@@ -73,6 +102,13 @@ impl Transaction {
 
     #[boxed]
     pub async fn put_key(&mut self, id: &str, row: AccessKeyRow) -> Result<(), AdminError> {
+        self.keep_within_caller_end(id, &row).await?;
+        if row.state == AccessKeyState::Active && row.service.is_none() {
+            if row.has_expired(self.now()) {
+                return Err(AdminError::Refused(format!("access key '{id}' has expired: make a new key")));
+            }
+            self.disable_expired_keys(&row.user).await?;
+        }
         let others = self.keys_beside(id, &row).await?;
         if row.state == AccessKeyState::Inactive {
             self.keep_administrator(&row, &others)?;
@@ -99,15 +135,46 @@ impl Transaction {
     }
 
     async fn keys_beside(&self, id: &str, row: &AccessKeyRow) -> Result<Vec<AccessKeyRow>, AdminError> {
-        Ok(self.keys_of(&row.user).await?.into_iter().filter(|(other, _)| other != id).map(|(_, row)| row).collect())
+        let others = self.keys_of(&row.user).await?.into_iter().filter(|(other, _)| other != id);
+        Ok(others.map(|(other, row)| self.change.keys.get(&other).cloned().flatten().unwrap_or(row)).collect())
     }
 
-    /// Refuses to end the last active key of an administrator. No key would be left to ask for a new one.
+    /// Frees the places of expired keys among the active ones. The shard counts those without a look at the time.
+    async fn disable_expired_keys(&mut self, user: &str) -> Result<(), AdminError> {
+        for (id, row) in self.keys_of(user).await? {
+            if row.state == AccessKeyState::Active && row.service.is_none() && row.has_expired(self.now()) {
+                self.change.keys.insert(id, Some(AccessKeyRow { state: AccessKeyState::Inactive, ..row }));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a new secret, or a new expiry, that would work after the caller's own key has expired.
+    async fn keep_within_caller_end(&self, id: &str, row: &AccessKeyRow) -> Result<(), AdminError> {
+        let Some(end) = self.caller_end.filter(|end| row.outlasts(*end)) else { return Ok(()) };
+        let before = self.find_key(id).await?;
+        if before.is_some_and(|before| before.wrapped_secret == row.wrapped_secret && before.end() == row.end()) {
+            return Ok(());
+        }
+        Err(AdminError::Denied(format!(
+            "your access key expires at {end}, so it can only make keys that expire by then"
+        )))
+    }
+
+    /// Refuses to end the last active key of an administrator that has no expiry. Sooner or later, no key would be left
+    /// to ask for a new one.
     fn keep_administrator(&self, ended: &AccessKeyRow, others: &[AccessKeyRow]) -> Result<(), AdminError> {
-        let administers =
-            |row: &AccessKeyRow| self.account.row.administrator && row.user.is_empty() && row.service.is_none();
+        let administers = |row: &AccessKeyRow| {
+            self.account.row.administrator && row.user.is_empty() && row.service.is_none() && row.valid_until.is_none()
+        };
         if administers(ended) && !others.iter().any(|row| administers(row) && row.state == AccessKeyState::Active) {
-            return Err(AdminError::Protected("it is the last active administrator key: make another one first"));
+            let has_expiring =
+                others.iter().any(|row| row.valid_until.is_some() && row.state == AccessKeyState::Active);
+            return Err(AdminError::Protected(if has_expiring {
+                "it is the last active administrator key without an expiry: make another such key first"
+            } else {
+                "it is the last active administrator key: make another one first"
+            }));
         }
         Ok(())
     }

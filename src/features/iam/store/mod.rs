@@ -5,6 +5,7 @@
 mod attachments;
 mod checks;
 mod holders;
+mod key_terms;
 mod keys;
 mod marks;
 mod policies;
@@ -17,6 +18,7 @@ pub(crate) use attachments::PolicyUse;
 pub use checks::check_authority;
 pub(crate) use checks::{Tags, add_tags, check_description, check_size, has_key};
 pub use holders::{Holder, HolderKind, Holders};
+pub use key_terms::{KeyTerms, UseHistory};
 pub(crate) use marks::Touched;
 pub use policies::ManagedPolicy;
 pub use principals::Principals;

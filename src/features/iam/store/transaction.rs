@@ -58,6 +58,8 @@ pub struct Transaction {
     unfinished_upgrade: Option<String>,
     /// Whether a free name was claimed. A command of format 1 must check that again.
     is_creating: bool,
+    /// When the caller's access key expires.
+    pub(super) caller_end: Option<UnixMillis>,
     attempts: u32,
     turn: Option<OwnedMutexGuard<()>>,
     deadline: Instant,
@@ -72,6 +74,7 @@ impl Transaction {
             change: ChangeIdentities::default(),
             unfinished_upgrade: unfinished_upgrade(model, IAM_FORMAT).await?,
             is_creating: false,
+            caller_end: None,
             attempts: 0,
             turn: None,
             deadline: model.context().clock.now() + CATALOG_WAIT_MAX,
@@ -88,6 +91,12 @@ impl Transaction {
 
     pub async fn of_root(model: &Model) -> Result<Self, AdminError> {
         Self::of(model, ROOT_ACCOUNT).await
+    }
+
+    /// Names the expiry of the caller's access key. The transaction then makes no key that lasts longer.
+    #[must_use]
+    pub fn for_key_until(self, caller_end: Option<UnixMillis>) -> Self {
+        Self { caller_end, ..self }
     }
 
     /// Fails until the cluster has format 2.

@@ -151,7 +151,11 @@ impl Sts<'_> {
         (token.account, token.issued) = (store.account.id.clone(), store.now());
         token.expires =
             UnixMillis((token.issued.seconds() + seconds.unwrap_or(lifetime.default).min(lifetime.max)) * 1_000);
-        if let (Source::Key(_), Some(end)) = (&token.source, self.call.caller.and_then(Identity::key_expires)) {
+        let key_expires = match token.source {
+            Source::Key(_) => self.call.caller.and_then(Identity::key_expires),
+            _ => token.key_expires,
+        };
+        if let Some(end) = key_expires {
             token.expires = token.expires.min(end);
         }
         self.read_policies(store, token).await?;

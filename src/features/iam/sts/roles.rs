@@ -64,6 +64,7 @@ impl Sts<'_> {
             name: self.session_name(SESSION_NAME, SESSION_NAME_MAX)?,
             tags: parameters.tags()?,
             transitive_keys: parameters.list("TransitiveTagKeys")?,
+            key_expires: caller.key_expires(),
             ..Token::default()
         };
         pass_tags_on(caller.token(), &mut token)?;

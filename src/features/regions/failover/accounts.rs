@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::command::{PutAccount, VersionCheck};
-use cairn_catalog::format::{ACCOUNT_BLOCK_FORMAT, CONDITION_KEYS_FORMAT, IAM_FORMAT};
+use cairn_catalog::format::{ACCOUNT_BLOCK_FORMAT, CONDITION_KEYS_FORMAT, IAM_FORMAT, KEY_TERMS_FORMAT};
 use cairn_catalog::query::{FindAccount, NamedAccount};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketAddress, QuotaHolder, VersioningMode};
@@ -316,6 +316,13 @@ impl PeerRegion {
             return Err(HomeError::Refused(format!(
                 "account '{}' has a public access block. Upgrade the receiving region, and run `cairn cluster upgrade \
                  finish` there",
+                image.account.unwrap_or_default().name
+            )));
+        }
+        if image.keys.values().any(|key| key.row.has_terms()) && self.homes().await?.peer_format < KEY_TERMS_FORMAT {
+            return Err(HomeError::Refused(format!(
+                "account '{}' has an access key with a name or an expiry. Upgrade the receiving region, and run \
+                 `cairn cluster upgrade finish` there",
                 image.account.unwrap_or_default().name
             )));
         }

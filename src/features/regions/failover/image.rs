@@ -214,7 +214,7 @@ impl PeerRegion {
             // copying of the whole account, including the revocations of other keys.
             let secret = secret.map(|secret| Bytes::copy_from_slice(secret.expose().as_bytes())).unwrap_or_default();
             stored.versions.keys.insert(key.clone(), row.version);
-            let row = AccessKeyRow { wrapped_secret: Bytes::new(), last_used: None, version: 0, ..row };
+            let row = AccessKeyRow { wrapped_secret: Bytes::new(), version: 0, ..row.without_uses() };
             stored.image.keys.insert(key, KeyImage { row, secret, ..KeyImage::default() });
         }
         Ok(())

@@ -12,6 +12,7 @@ use super::halt::{Halt, refuse};
 use super::identity::{check_account, check_name, next_version};
 use super::identity_change::raise_revision;
 use crate::command::{DeleteAccessKey, PutAccessKey};
+use crate::format::KEY_TERMS_FORMAT;
 use crate::keys::{access_key_key, prefix_range, user_key, user_key_key};
 use crate::limits::{ACCESS_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
 use crate::reply::Refusal;
@@ -45,8 +46,24 @@ pub(super) fn put(draft: &mut Draft<'_>, command: &PutAccessKey) -> Result<u64, 
         check_count(draft, command)?;
     }
     raise_revision(draft, &row.account)?;
-    insert(draft, &command.id, &AccessKeyRow { version, ..row.clone() });
+    let row = keep_last_use(draft, before, AccessKeyRow { version, ..row.clone() })?;
+    insert(draft, &command.id, &row);
     Ok(version)
+}
+
+/// Gives `row` the last use of the row that it replaces, if that use is later. The sender may have read the key before
+/// that use, or in another region.
+pub(super) fn keep_last_use(
+    draft: &mut Draft<'_>,
+    before: Option<AccessKeyRow>,
+    row: AccessKeyRow,
+) -> Result<AccessKeyRow, ReadError> {
+    match before.filter(|before| before.created == row.created && before.last_used > row.last_used) {
+        Some(AccessKeyRow { last_used, last_service, .. }) if draft.has_reached(KEY_TERMS_FORMAT)? => {
+            Ok(AccessKeyRow { last_used, last_service, ..row })
+        }
+        _ => Ok(row),
+    }
 }
 
 pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAccessKey) -> Result<(), Halt> {

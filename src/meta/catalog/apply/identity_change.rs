@@ -11,10 +11,10 @@ use super::access_key;
 use super::draft::Draft;
 use super::halt::{Halt, refuse};
 use super::identity::{check_account, check_name};
-use crate::command::{ChangeIdentities, NoteKeyUse};
-use crate::format::IAM_FORMAT;
+use crate::command::{ChangeIdentities, KeyUse, NoteKeyUse};
+use crate::format::{IAM_FORMAT, KEY_TERMS_FORMAT};
 use crate::keys::{access_key_key, identity_document_key, user_key, user_key_key};
-use crate::limits::{DOCUMENT_BYTES_MAX, IDENTITY_CHANGES_MAX};
+use crate::limits::{DOCUMENT_BYTES_MAX, IDENTITY_CHANGES_MAX, KEY_USES_PER_COMMAND_MAX};
 use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, HolderRow, IdentityDocumentRow, REVISION_KIND};
 use crate::state::ReadError;
@@ -67,9 +67,12 @@ fn change_key(draft: &mut Draft<'_>, account: &CanonicalId, id: &str, row: Optio
     if let Some(before) = before.as_ref().filter(|before| row.is_none_or(|row| row.user != before.user)) {
         draft.delete(user_key_key(account, &before.user, id));
     }
-    let version = before.map_or(0, |before| before.version) + 1;
+    let version = before.as_ref().map_or(0, |before| before.version) + 1;
     match row {
-        Some(row) => access_key::insert(draft, id, &AccessKeyRow { version, ..row.clone() }),
+        Some(row) => {
+            let row = access_key::keep_last_use(draft, before, AccessKeyRow { version, ..row.clone() })?;
+            access_key::insert(draft, id, &row);
+        }
         None => draft.delete(access_key_key(id)),
     }
     Ok(())
@@ -88,9 +91,29 @@ pub(super) fn raise_revision(draft: &mut Draft<'_>, account: &CanonicalId) -> Re
 
 /// Leaves the row's version and the revision alone, so that the use of a key never makes a change fail.
 pub(super) fn note_key_use(draft: &mut Draft<'_>, command: &NoteKeyUse) -> Result<(), Halt> {
+    if !command.uses.is_empty() && draft.has_reached(KEY_TERMS_FORMAT)? {
+        return note_key_uses(draft, &command.uses);
+    }
     let key = access_key_key(&command.id);
     if let Some(row) = draft.get::<AccessKeyRow>(&key)? {
         draft.put(key, &AccessKeyRow { last_used: Some(draft.now), ..row });
+    }
+    Ok(())
+}
+
+fn note_key_uses(draft: &mut Draft<'_>, uses: &[KeyUse]) -> Result<(), Halt> {
+    if uses.len() > KEY_USES_PER_COMMAND_MAX {
+        return refuse(Refusal::OutOfBounds);
+    }
+    for used in uses {
+        check_name(&[&used.id, &used.service])?;
+        let key = access_key_key(&used.id);
+        // A time in the future would hide all uses until then.
+        let last_used = Some(used.at.min(draft.now));
+        let is_news = |row: &AccessKeyRow| row.created == used.created && row.last_used < last_used;
+        if let Some(row) = draft.get::<AccessKeyRow>(&key)?.filter(is_news) {
+            draft.put(key, &AccessKeyRow { last_used, last_service: used.service.clone(), ..row });
+        }
     }
     Ok(())
 }

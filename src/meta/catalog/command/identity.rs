@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cairn_types::CanonicalId;
 use cairn_types::record::{record, record_choice};
+use cairn_types::{CanonicalId, UnixMillis};
 
 use crate::rows::{AccessKeyRow, AccountRow, HolderRow};
 
@@ -114,6 +114,21 @@ record! {
 record! {
     #[derive(Eq)]
     pub struct NoteKeyUse {
+        /// The access key, if `uses` is empty.
         1 => pub id: String,
+        /// Several uses, in place of `id` (format 3).
+        2 => pub uses: Vec<KeyUse>,
+    }
+}
+
+record! {
+    #[derive(Eq)]
+    pub struct KeyUse {
+        1 => pub id: String,
+        /// Tells the key from a later one with the same id.
+        2 => pub created: UnixMillis,
+        3 => pub at: UnixMillis,
+        /// The service that was called, such as `s3`.
+        4 => pub service: String,
     }
 }

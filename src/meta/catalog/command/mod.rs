@@ -52,7 +52,7 @@ pub use feed::{
 };
 pub use garbage::{FragmentNote, GarbageDone, ReplaceBlob, UnrollGarbage};
 pub use identity::{
-    ChangeIdentities, DeleteAccessKey, DeleteAccount, DeleteUser, NoteKeyUse, PutAccessKey, PutAccount,
+    ChangeIdentities, DeleteAccessKey, DeleteAccount, DeleteUser, KeyUse, NoteKeyUse, PutAccessKey, PutAccount,
     PutIdentityDocument, PutUser, VersionCheck,
 };
 pub use import::{HideImport, ImportVersion, KeepTombstones, RemoveImport};

@@ -169,6 +169,14 @@ record! {
         9 => pub version: u64,
         /// Present if the key is a service account (format 2).
         10 => pub service: Option<ServiceAccount>,
+        /// The name of a key that is no service account, or empty. This field and the following ones belong to format 3.
+        11 => pub name: String,
+        /// When a key that is no service account expires.
+        12 => pub valid_until: Option<UnixMillis>,
+        /// The service of the use in `last_used`, such as `s3`. Empty if it is unknown.
+        13 => pub last_service: String,
+        /// Whether uses were recorded since the key was made. Only then does a missing `last_used` mean "never".
+        14 => pub has_use_history: bool,
     }
 }
 
@@ -185,6 +193,36 @@ record! {
 }
 
 impl AccessKeyRow {
+    /// Returns the name of a key of any kind, or an empty text.
+    pub fn given_name(&self) -> &str {
+        self.service.as_ref().map_or(&self.name, |service| &service.name)
+    }
+
+    /// Returns when a key of any kind expires.
+    pub fn end(&self) -> Option<UnixMillis> {
+        self.service.as_ref().map_or(self.valid_until, |service| service.expires).or(self.expires)
+    }
+
+    pub fn has_expired(&self, now: UnixMillis) -> bool {
+        self.end().is_some_and(|end| end <= now)
+    }
+
+    /// Returns whether the key may still work after `time`.
+    pub fn outlasts(&self, time: UnixMillis) -> bool {
+        !self.has_expired(time)
+    }
+
+    /// Returns whether the key has a name or an expiry that format 2 would ignore.
+    pub fn has_terms(&self) -> bool {
+        !self.name.is_empty() || self.valid_until.is_some()
+    }
+
+    /// Returns the row without the record of its uses, which each region keeps for itself.
+    #[must_use]
+    pub fn without_uses(self) -> Self {
+        Self { last_used: None, last_service: String::new(), has_use_history: false, ..self }
+    }
+
     /// Returns whether a user with the keys `others` stays within the limits with this key too.
     pub fn fits_beside(&self, others: &[Self]) -> bool {
         let alike = || others.iter().filter(|other| other.service.is_some() == self.service.is_some());

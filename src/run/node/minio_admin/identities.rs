@@ -17,8 +17,9 @@ const NAMED_MAX: usize = 10;
 pub(super) async fn import(call: &Call<'_>) -> Outcome {
     let export = export_in(call.plain.body).map_err(|why| S3Error::with_message(S3ErrorCode::InvalidRequest, why))?;
     let model = &call.by.model;
+    let end = call.plain.administrator.key_expires();
     let send = |identity: MinioIdentity| {
-        async move { identity.import(Transaction::of_root(model).await?, false).await }.boxed()
+        async move { identity.import(Transaction::of_root(model).await?.for_key_until(end), false).await }.boxed()
     };
     let root_user = call.plain.administrator.key().map(|key| key.id.as_str());
     let lines = export.import_with(root_user, &send).await.map_err(refusal)?;
