@@ -717,6 +717,14 @@ fn iam(golden: &mut Golden) {
         access_key_key("S"),
         AccessKeyRow { service: Some(service), ..AccessKeyRow::default() },
     );
+    let named = AccessKeyRow {
+        name: "n".into(),
+        valid_until: Some(UnixMillis(5)),
+        last_service: "s3".into(),
+        has_use_history: true,
+        ..AccessKeyRow::default()
+    };
+    golden.row("access key of format 3", access_key_key("N"), named);
 }
 
 fn metering(golden: &mut Golden) {

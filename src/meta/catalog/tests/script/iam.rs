@@ -1,6 +1,6 @@
 //! Script commands and queries about groups, and about changes of several identities.
 
-use cairn_catalog::command::{ChangeIdentities, CommandBody, NoteKeyUse, TypedCommand};
+use cairn_catalog::command::{ChangeIdentities, CommandBody, KeyUse, NoteKeyUse, TypedCommand};
 use cairn_catalog::query::{FindHolders, FindSpelling, Query};
 use cairn_catalog::rows::{AccessKeyRow, GROUP_KIND, GROUP_NAME_KIND, HolderRow, ServiceAccount, USER_KIND};
 use cairn_types::record::Record;
@@ -12,6 +12,17 @@ pub(crate) fn command(words: &Words<'_>) -> CommandBody {
     let text = |name| words.text(name).map(str::to_owned);
     if words.verb == "iam-use" {
         return NoteKeyUse { id: text("key").unwrap_or_default(), ..NoteKeyUse::default() }.into_body();
+    }
+    if words.verb == "iam-uses" {
+        let used = |id: &str| KeyUse {
+            id: id.to_owned(),
+            created: cairn_types::UnixMillis(words.number("created").unwrap_or(0)),
+            at: cairn_types::UnixMillis(words.number("used").unwrap_or(0)),
+            service: "s3".to_owned(),
+            ..KeyUse::default()
+        };
+        let uses = text("keys").unwrap_or_default().split(',').map(used).collect();
+        return NoteKeyUse { uses, ..NoteKeyUse::default() }.into_body();
     }
     let (account, revision) = (words.account(), words.number("revision").unwrap_or(0));
     let mut change = ChangeIdentities { account: account.clone(), revision, ..ChangeIdentities::default() };
