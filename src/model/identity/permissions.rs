@@ -37,8 +37,18 @@ impl Permissions {
 
     #[inline]
     pub fn decide(&self, action: Action, resource: AccessedResource<'_>, context: &dyn RequestContext) -> Decision {
+        decide(&self.question(action, resource, context))
+    }
+
+    #[inline]
+    pub fn question<'a>(
+        &'a self,
+        action: Action,
+        resource: AccessedResource<'a>,
+        context: &'a dyn RequestContext,
+    ) -> Question<'a> {
         let Self { principal, policies, ceilings, .. } = self;
-        decide(&Question { principal, identity_policies: policies, ceilings, action, resource, context })
+        Question { principal, identity_policies: policies, ceilings, action, resource, context }
     }
 }
 

@@ -20,7 +20,7 @@ pub struct BucketRef<'a> {
 pub(crate) struct ResourceArns {
     short: String,
     full: Option<String>,
-    is_prefix: bool,
+    extent: Extent,
 }
 
 /// The ARNs by which a policy can refer to one resource.
@@ -30,40 +30,54 @@ pub(crate) struct AcceptedArns<'a> {
     full: Option<&'a str>,
     /// Whether the resource and the policy belong to different accounts.
     pub(crate) is_foreign: bool,
-    /// Whether the ARNs stand for all resources whose ARNs begin with them.
-    pub(crate) is_prefix: bool,
+    pub(crate) extent: Extent,
+}
+
+/// The resources for which an ARN stands.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Extent {
+    One,
+    /// All resources whose ARNs begin with the text.
+    Every,
+    /// At least one of those resources.
+    Some,
 }
 
 impl ResourceArns {
     /// Creates the ARN for actions that concern no particular bucket. An example is listing all buckets.
     pub(crate) fn of_account() -> Self {
-        Self { short: format!("{S3_ARN}::*"), full: None, is_prefix: false }
+        Self { short: format!("{S3_ARN}::*"), full: None, extent: Extent::One }
     }
 
     pub(crate) fn of_text(arn: &str) -> Self {
-        Self { short: arn.to_owned(), full: None, is_prefix: false }
+        Self { short: arn.to_owned(), full: None, extent: Extent::One }
     }
 
     pub(crate) fn new(bucket: BucketRef<'_>, key: Option<&ObjectKey>) -> Self {
         let full = (!bucket.namespace.is_empty()).then(|| arn(bucket, key));
-        Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full, is_prefix: false }
+        Self { short: arn(BucketRef { namespace: "", ..bucket }, key), full, extent: Extent::One }
     }
 
     /// Creates the common start of the ARNs of all KMS keys.
     pub(crate) fn of_kms_keys() -> Self {
-        Self { is_prefix: true, ..Self::of_text("arn:aws:kms:") }
+        Self { extent: Extent::Every, ..Self::of_text("arn:aws:kms:") }
     }
 
     /// Creates the common start of the ARNs of all objects whose keys begin with `prefix`.
     pub(crate) fn of_keys(bucket: BucketRef<'_>, prefix: &str) -> Self {
         let Self { short, full, .. } = Self::new(bucket, None);
-        Self { short: short + "/" + prefix, full: full.map(|full| full + "/" + prefix), is_prefix: true }
+        Self { short: short + "/" + prefix, full: full.map(|full| full + "/" + prefix), extent: Extent::Every }
+    }
+
+    /// Lets the ARNs stand for some resource whose ARN begins with them.
+    pub(crate) fn for_some(self) -> Self {
+        Self { extent: Extent::Some, ..self }
     }
 
     /// Returns the ARNs that name the resource in the bucket's policy, and in policies of the bucket's account. In
     /// these policies, both the short and the full form refer to this bucket.
     pub(crate) fn for_own_account(&self) -> AcceptedArns<'_> {
-        AcceptedArns { short: &self.short, full: self.full.as_deref(), is_foreign: false, is_prefix: self.is_prefix }
+        AcceptedArns { short: &self.short, full: self.full.as_deref(), is_foreign: false, extent: self.extent }
     }
 
     /// Returns the ARNs that name the resource in policies of other accounts. In these policies, the short form means a

@@ -377,6 +377,22 @@ impl Fact {
             )
     }
 
+    /// Returns whether the value can differ between two requests of one client for the same action on the same key.
+    pub fn varies_by_request(self) -> bool {
+        self.group().is_some()
+            || self.is_of_identity_call()
+            || matches!(
+                self,
+                Self::VersionId
+                    | Self::ExistingObjectTag
+                    | Self::Callback
+                    | Self::SignatureVersion
+                    | Self::AuthType
+                    | Self::SignatureAge
+                    | Self::ContentSha256
+            )
+    }
+
     /// Returns whether the condition key tests the client's address or TLS.
     pub(crate) fn is_of_connection(self) -> bool {
         matches!(self, Self::SourceIp | Self::SecureTransport | Self::TlsVersion)

@@ -123,6 +123,12 @@ pub trait RequestContext {
     fn has_minio_rules(&self) -> bool {
         false
     }
+
+    /// Returns whether the request is not sent yet, and its sender can still choose the value of `key`. A condition on
+    /// such a key neither takes an `Allow` away nor makes a `Deny` apply. So only a forecast may answer `true`.
+    fn is_open(&self, _key: &ConditionKey) -> bool {
+        false
+    }
 }
 
 /// Says whether a decision has a client's connection to test.
@@ -166,6 +172,10 @@ impl RequestContext for CachedContext<'_> {
 
     fn has_minio_rules(&self) -> bool {
         self.question.context.has_minio_rules()
+    }
+
+    fn is_open(&self, key: &ConditionKey) -> bool {
+        self.question.context.is_open(key)
     }
 
     fn values(&self, key: &ConditionKey) -> Values<'_> {

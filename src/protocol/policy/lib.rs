@@ -36,8 +36,8 @@ pub use arn::BucketRef;
 pub use condition_key::{ConditionKey, Fact, KeyGroup};
 pub use context::{Connection, NoContext, RequestContext, Value, Values};
 pub use decide::{
-    AccessedResource, Allowed, BucketAccess, Ceiling, CeilingKind, Decision, Denied, ObjectState, Question, decide,
-    denies_trusted_source,
+    AccessedResource, Allowed, BucketAccess, Ceiling, CeilingKind, Decision, Denied, NamedBuckets, ObjectState,
+    Question, decide, denies_trusted_source, named_buckets, named_prefixes,
 };
 pub use document::{
     ArnForm, BucketPolicy, DialectWarning, IdentityPolicy, KeptPolicy, KeptUser, NameToday, NamedHolder,

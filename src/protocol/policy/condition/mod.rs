@@ -104,10 +104,15 @@ impl Condition {
 
     /// Returns whether the condition can be evaluated only after reading the object, for example for its tags.
     pub(crate) fn needs_object(&self) -> bool {
-        self.key.needs_object()
+        self.tests(&ConditionKey::needs_object)
+    }
+
+    /// Returns whether `is_meant` holds for the condition's key, or for a variable in its values.
+    pub(crate) fn tests(&self, is_meant: &dyn Fn(&ConditionKey) -> bool) -> bool {
+        is_meant(&self.key)
             || match &self.test {
                 Test::Null(_) => false,
-                Test::Compare { comparison, .. } => comparison.has_variable(&ConditionKey::needs_object),
+                Test::Compare { comparison, .. } => comparison.has_variable(is_meant),
             }
     }
 }

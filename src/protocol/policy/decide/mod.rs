@@ -61,9 +61,11 @@
 //! grantee cannot overwrite an object that was given an ACL of its own. S3's grants on a bucket never allow reading an
 //! object. `oss_acl` describes the grants of OSS.
 
+mod named;
 mod question;
 mod sides;
 
+pub use named::{NamedBuckets, named_buckets, named_prefixes};
 pub use question::{
     AccessedResource, Allowed, BucketAccess, Ceiling, CeilingKind, Decision, Denied, ObjectState, Question,
 };

@@ -60,6 +60,15 @@ pub enum AccessedResource<'a> {
     },
     /// The same for all keys of the key service.
     AllKmsKeys,
+    /// Some object whose key has a prefix, for a forecast. An `Allow` counts if it could cover even one key. A `Deny`
+    /// counts only if it covers every key.
+    SomeKey {
+        bucket: &'a BucketAccess,
+        prefix: &'a str,
+        state: ObjectState<'a>,
+    },
+    /// The same for the resources of the caller's account whose ARNs begin with this text.
+    SomeArn(&'a str),
     /// An object key. The object does not have to exist.
     Object {
         bucket: &'a BucketAccess,
@@ -162,9 +171,13 @@ impl Question<'_> {
         let caller = self.principal.account();
         let own = || caller.map(|(_, number)| number.to_string());
         match self.resource {
-            AccessedResource::OwnAccount | AccessedResource::NewBucket(_) | AccessedResource::AllKmsKeys => own(),
+            AccessedResource::OwnAccount
+            | AccessedResource::NewBucket(_)
+            | AccessedResource::AllKmsKeys
+            | AccessedResource::SomeArn(_) => own(),
             AccessedResource::Bucket(bucket)
             | AccessedResource::Keys { bucket, .. }
+            | AccessedResource::SomeKey { bucket, .. }
             | AccessedResource::Object { bucket, .. } => match caller {
                 Some((id, _)) if *id == bucket.owner => own(),
                 _ => bucket.owner_number.map(|number| number.to_string()),
@@ -185,9 +198,13 @@ impl<'a> AccessedResource<'a> {
             | Self::NewBucket(_)
             | Self::KmsKey(_)
             | Self::AllKmsKeys
+            | Self::SomeArn(_)
             | Self::Named(_)
             | Self::Role { .. } => None,
-            Self::Bucket(bucket) | Self::Keys { bucket, .. } | Self::Object { bucket, .. } => Some(bucket),
+            Self::Bucket(bucket)
+            | Self::Keys { bucket, .. }
+            | Self::SomeKey { bucket, .. }
+            | Self::Object { bucket, .. } => Some(bucket),
         }
     }
 
@@ -198,10 +215,11 @@ impl<'a> AccessedResource<'a> {
             | Self::Bucket(_)
             | Self::Keys { .. }
             | Self::AllKmsKeys
+            | Self::SomeArn(_)
             | Self::KmsKey(_)
             | Self::Named(_)
             | Self::Role { .. } => None,
-            Self::Object { state, .. } => Some(*state),
+            Self::Object { state, .. } | Self::SomeKey { state, .. } => Some(*state),
         }
     }
 
@@ -212,6 +230,8 @@ impl<'a> AccessedResource<'a> {
             Self::Bucket(bucket) => ResourceArns::new(bucket.names(), None),
             Self::Keys { bucket, prefix } => ResourceArns::of_keys(bucket.names(), prefix),
             Self::AllKmsKeys => ResourceArns::of_kms_keys(),
+            Self::SomeKey { bucket, prefix, .. } => ResourceArns::of_keys(bucket.names(), prefix).for_some(),
+            Self::SomeArn(start) => ResourceArns::of_text(start).for_some(),
             Self::Object { bucket, key, .. } => ResourceArns::new(bucket.names(), Some(key)),
             Self::KmsKey(arn) | Self::Named(arn) | Self::Role { arn, .. } => ResourceArns::of_text(arn),
         }

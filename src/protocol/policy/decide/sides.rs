@@ -12,7 +12,7 @@ use crate::acl::GrantScope;
 use crate::action::{Action, ActionScope};
 use crate::arn::{AcceptedArns, ResourceArns};
 use crate::context::{CachedContext, Keys};
-use crate::document::{AccessRequest, Effect, IdentityPolicy, MatchingStatements, PrincipalMatch};
+use crate::document::{AccessRequest, Effect, IdentityPolicy, MatchingStatements, PrincipalMatch, Statement};
 use crate::oss_acl;
 use crate::public_access::PublicAcls;
 use crate::setting::CommonDenies;
@@ -272,7 +272,11 @@ impl<'a> Evaluation<'a> {
     }
 
     fn ask_oss_acls(&self, side: &mut ResourceSide) {
-        let AccessedResource::Object { bucket, state, .. } = self.question.resource else { return };
+        let (AccessedResource::Object { bucket, state, .. } | AccessedResource::SomeKey { bucket, state, .. }) =
+            self.question.resource
+        else {
+            return;
+        };
         match oss_acl::ask(bucket, self.question.action, state) {
             _ if matches!(self.question.principal, Principal::Service(_)) => {}
             Some(Decision::Allow(allowed)) => side.add(Some(PrincipalMatch::Directly), allowed),
@@ -314,6 +318,21 @@ impl<'a> Evaluation<'a> {
             all.needs_object |= found.needs_object;
         }
         (0, all)
+    }
+
+    /// Visits each `Allow` that is about the caller and the action, whatever its resources and conditions are.
+    pub(super) fn for_each_allow(&self, visit: &mut dyn FnMut(&Statement, &AccessRequest<'_>)) {
+        let Question { identity_policies, ceilings, resource, principal, .. } = *self.question;
+        let own = identity_policies.iter().chain(ceilings.iter().flat_map(|ceiling| &ceiling.policies));
+        let of_bucket = resource.bucket().and_then(|bucket| bucket.policy.as_ref()).map(|policy| policy.policy());
+        let request = self.request(self.arns.for_own_account());
+        for statement in own.map(|policy| policy.policy()).chain(of_bucket).flat_map(|policy| policy.statements()) {
+            let mut principals = statement.principals.iter();
+            let is_for_caller = principals.all(|named| named.principal_match(principal, Effect::Allow).is_some());
+            if statement.effect == Effect::Allow && is_for_caller && statement.covers(&request) {
+                visit(statement, &request);
+            }
+        }
     }
 
     /// Searches the policy of the bucket, or the trust policy of the role.

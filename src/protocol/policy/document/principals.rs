@@ -112,7 +112,7 @@ impl Principals {
     ///
     /// `NotPrincipal` exempts exactly the principals it names. The ARN of an account exempts the account itself but
     /// none of its users.
-    pub(super) fn principal_match(&self, principal: &Principal, effect: Effect) -> Option<PrincipalMatch> {
+    pub(crate) fn principal_match(&self, principal: &Principal, effect: Effect) -> Option<PrincipalMatch> {
         // An exemption from a `Deny` is a right.
         let effect = if self.is_negated { Effect::Allow } else { effect };
         let principal_match = self.named.iter().filter_map(|named| named.principal_match(principal, effect)).max();

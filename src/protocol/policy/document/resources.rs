@@ -9,15 +9,15 @@ use super::elements::{Negatable, Scalars, texts};
 use super::policy::{Attached, Language};
 use super::ram::RamResource;
 use super::statement::Effect;
-use crate::arn::{AcceptedArns, BucketRef, S3_ARN};
+use crate::arn::{AcceptedArns, BucketRef, Extent, S3_ARN};
 use crate::condition_key::ConditionKey;
 use crate::context::Keys;
-use crate::pattern::{Casing, Pattern, Syntax};
+use crate::pattern::{Casing, Glob, Pattern, PatternToken, Syntax};
 
 /// The resources that a statement covers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Resources {
-    is_negated: bool,
+    pub(crate) is_negated: bool,
     patterns: Vec<ArnPattern>,
     /// A RAM policy has these in place of `patterns`.
     of_ram: Vec<RamResource>,
@@ -84,23 +84,24 @@ impl Resources {
 
     /// Returns whether the statement covers the resource with these ARNs. The ARNs may stand for all keys of a bucket
     /// at once. Then an `Allow` applies only if it covers every key, while a `Deny` applies if it could cover even one
-    /// key.
-    pub(super) fn include(&self, arns: AcceptedArns<'_>, keys: &Keys<'_>, effect: Effect) -> bool {
+    /// key. For [`Extent::Some`], it is the other way round.
+    pub(crate) fn include(&self, arns: AcceptedArns<'_>, keys: &Keys<'_>, effect: Effect) -> bool {
         // An added tag `Team` beside `team` must neither lift a `Deny` nor earn an `Allow`.
         if self.has_variable(&|key| keys.is_ambiguous(key)) {
             return effect == Effect::Deny;
         }
         // `NotResource` swaps "every key" and "even one key". For example, an `Allow` with `NotResource` covers every
         // key only if its patterns match no key at all.
-        let must_name_all = (effect == Effect::Allow) != self.is_negated;
-        let names = |pattern: &Pattern, arn: &str| match (arns.is_prefix, must_name_all) {
-            (false, _) => pattern.matches(arn, keys),
-            (true, true) => pattern.matches_all_with(arn, keys),
-            (true, false) => pattern.may_match_some_with(arn),
+        let gives_rights = (effect == Effect::Allow) != self.is_negated;
+        let names = |pattern: &Pattern, arn: &str| match (arns.extent, gives_rights) {
+            (Extent::One, _) => pattern.matches(arn, keys),
+            (Extent::Every, true) | (Extent::Some, false) => pattern.matches_all_with(arn, keys),
+            (Extent::Every, false) => pattern.may_match_some_with(arn),
+            (Extent::Some, true) => pattern.expanded(keys).is_some_and(|it| Glob::of(&it).matches_some_with(arn)),
         };
         let is_named_by = |ArnPattern { pattern, names_many_buckets }: &ArnPattern| {
             // A pattern that takes rights away from many buckets, such as `arn:aws:s3:::*`, covers every namespace.
-            let arns = if *names_many_buckets && !must_name_all { arns.in_any_namespace() } else { arns };
+            let arns = if *names_many_buckets && !gives_rights { arns.in_any_namespace() } else { arns };
             arns.any(|arn| names(pattern, arn))
         };
         let is_named = self.patterns.iter().any(is_named_by)
@@ -126,6 +127,11 @@ impl Resources {
     pub(crate) fn may_cover_bucket(&self, bucket: &BucketName) -> bool {
         let arn = format!("{S3_ARN}::{bucket}");
         self.is_negated || self.all_patterns().any(|pattern| arn.starts_with(&pattern.fixed_start()))
+    }
+
+    /// Returns the patterns of `Resource` with the values of their variables. `NotResource` has none.
+    pub(crate) fn expanded(&self, keys: &Keys<'_>) -> impl Iterator<Item = Vec<PatternToken>> {
+        self.all_patterns().filter(|_| !self.is_negated).filter_map(|pattern| pattern.expanded(keys))
     }
 
     fn all_patterns(&self) -> impl Iterator<Item = &Pattern> {

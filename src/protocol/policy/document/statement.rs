@@ -13,7 +13,7 @@ use super::resources::Resources;
 use crate::Connection;
 use crate::Principal;
 use crate::action::{Action, ActionScope, ActionSet, VERSIONS};
-use crate::arn::AcceptedArns;
+use crate::arn::{AcceptedArns, Extent};
 use crate::condition::{Condition, Operator};
 use crate::condition_key::{ConditionKey, Fact};
 use crate::context::Keys;
@@ -118,7 +118,7 @@ impl Statement {
     }
 
     /// Returns whether the statement is about the request's action.
-    pub(super) fn covers(&self, request: &AccessRequest<'_>) -> bool {
+    pub(crate) fn covers(&self, request: &AccessRequest<'_>) -> bool {
         let is_named = self.actions.contains(request.action);
         match (self.withholds.then(|| request.plain_action()).flatten(), self.effect) {
             (None, _) => is_named,
@@ -179,11 +179,16 @@ impl Statement {
         // A resource or condition that depends on an unread object cannot be tested yet. Test the others anyway: if one
         // of them fails, the statement does not apply, whatever the object is.
         let mut is_sure = request.is_object_read || !self.resources.needs_object();
-        if is_sure && !self.resources.include(request.arns, &request.keys, self.effect) {
+        let is_open = |key: &ConditionKey| request.keys.context.is_open(key);
+        if self.resources.has_variable(&is_open) {
+            if self.effect == Effect::Deny {
+                return Applies::No;
+            }
+        } else if is_sure && !self.resources.include(self.arns_for(request), &request.keys, self.effect) {
             return Applies::No;
         }
         for condition in &self.conditions {
-            if self.cannot_test(condition, connection, request.action) {
+            if self.cannot_test(condition, connection, request.action) || condition.tests(&is_open) {
                 if self.effect == Effect::Deny {
                     return Applies::No;
                 }
@@ -194,6 +199,24 @@ impl Statement {
             }
         }
         if is_sure { Applies::Yes(principal_match) } else { Applies::NeedsObject }
+    }
+
+    /// A grant to anybody counts for "some key" only if it covers the whole prefix. Otherwise a stranger could guess a
+    /// secret public folder letter by letter.
+    fn arns_for<'r>(&self, request: &AccessRequest<'r>) -> AcceptedArns<'r> {
+        let mut arns = request.arns;
+        if arns.extent == Extent::Some && self.effect == Effect::Allow && self.is_for_anybody() {
+            arns.extent = Extent::Every;
+        }
+        arns
+    }
+
+    /// Returns whether the statement names `*`, and neither a condition nor a variable asks who the caller is.
+    pub(crate) fn is_for_anybody(&self) -> bool {
+        let is_of_caller = |key: &ConditionKey| key.fact().is_of_caller();
+        self.principals.iter().flat_map(Principals::named).any(|named| matches!(named, NamedPrincipal::Everyone))
+            && !self.resources.has_variable(&is_of_caller)
+            && !self.conditions.iter().any(|condition| condition.tests(&is_of_caller))
     }
 
     /// Returns whether `condition` is about a client's request that the decision lacks. See [`Connection`].

@@ -91,6 +91,21 @@ impl Glob {
         glob.build()
     }
 
+    pub(crate) fn of(tokens: &[PatternToken]) -> Self {
+        let mut glob = GlobBuilder::default();
+        tokens.iter().for_each(|token| glob.push(*token));
+        glob.build()
+    }
+
+    pub(crate) fn tokens(&self) -> Vec<PatternToken> {
+        let mut tokens = self.head.tokens();
+        for segment in self.rest.iter().flat_map(|rest| rest.middle.iter().chain([&rest.tail])) {
+            tokens.push(PatternToken::AnyText);
+            tokens.extend(segment.tokens());
+        }
+        tokens
+    }
+
     /// Returns whether the pattern matches all of `text`.
     pub(crate) fn matches(&self, text: &str) -> bool {
         let Some(mut text) = self.head.after_start(text) else { return false };
@@ -142,6 +157,15 @@ impl Default for Segment {
 }
 
 impl Segment {
+    fn tokens(&self) -> Vec<PatternToken> {
+        match self {
+            Self::Text(text) => text.chars().map(PatternToken::Char).collect(),
+            Self::Mixed(chars) => {
+                chars.iter().map(|char| char.map_or(PatternToken::AnyChar, PatternToken::Char)).collect()
+            }
+        }
+    }
+
     fn is_empty(&self) -> bool {
         matches!(self, Self::Text(text) if text.is_empty())
     }

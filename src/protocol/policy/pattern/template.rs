@@ -189,6 +189,14 @@ impl Pattern {
         }
     }
 
+    /// Returns the pattern with the values of its variables; `None` if one of them has no value.
+    pub(crate) fn expanded(&self, keys: &Keys<'_>) -> Option<Vec<PatternToken>> {
+        match self {
+            Self::Fixed(glob) => Some(glob.tokens()),
+            Self::Open(pieces, casing) => Some(complete(pieces, *casing, |variable| variable.text(keys))?.tokens()),
+        }
+    }
+
     /// Returns the text before the first wildcard or variable.
     pub(crate) fn fixed_start(&self) -> String {
         match self {
