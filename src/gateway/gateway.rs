@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cairn_activity::{Activity, Tracer};
 use cairn_bucket_logs::BucketLogs;
 use cairn_events::{ReadQueues, Watches};
 use cairn_http_server::RefusalLog;
@@ -69,6 +70,8 @@ struct Core {
     watches: Watches,
     read_queues: ReadQueues,
     metrics: Metrics,
+    tracer: Arc<Tracer>,
+    activity: OnceLock<Arc<Activity>>,
     refusal_log: RefusalLog,
     connections: Connections,
     leaving: Leaving,
@@ -103,6 +106,8 @@ impl Gateway {
             watches: Watches::new(model.clone()),
             read_queues: ReadQueues::new(model.clone()),
             metrics: Metrics::default(),
+            tracer: Arc::default(),
+            activity: OnceLock::new(),
             refusal_log: RefusalLog::default(),
             connections: Connections::new(context.clock.clone(), settings.connections_max).shown_as("s3_connections"),
             leaving: Leaving::new(context.clock.clone()),
@@ -115,6 +120,15 @@ impl Gateway {
     /// Answers MinIO's health checks and `mc admin info` from now on. Only the first call has an effect.
     pub fn show_minio_pages(&self, pages: impl MinioPages) {
         self.0.minio_pages.get_or_init(|| Box::new(pages));
+    }
+
+    /// Answers `mc admin trace` from now on. Only the first call has an effect.
+    pub fn show_activity(&self, activity: Arc<Activity>) {
+        self.0.activity.get_or_init(|| activity);
+    }
+
+    pub fn tracer(&self) -> &Arc<Tracer> {
+        &self.0.tracer
     }
 
     /// Answers more of MinIO's admin calls from now on. Only the first call has an effect.
@@ -352,6 +366,10 @@ impl Gateway {
 
     pub(crate) fn minio_pages(&self) -> Option<&dyn MinioPages> {
         self.0.minio_pages.get().map(Box::as_ref)
+    }
+
+    pub(crate) fn activity(&self) -> Option<&Arc<Activity>> {
+        self.0.activity.get()
     }
 
     pub(crate) fn request_ids(&self) -> &RequestIdSource {

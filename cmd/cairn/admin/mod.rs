@@ -4,6 +4,7 @@
 mod account;
 pub(crate) mod arguments;
 mod backup;
+mod bucket;
 mod class;
 mod clock;
 mod cluster_key;
@@ -44,6 +45,7 @@ mod status;
 mod target;
 mod target_backlog;
 mod tier;
+mod trace;
 mod usage;
 mod user;
 
@@ -77,6 +79,7 @@ pub(crate) fn command() -> Command {
         .subcommand(api_command("status", "Shows what needs attention, and the usable space").args(status::arguments()))
         .subcommand(api_command("collect", "Frees the space of deleted objects now, and shows how much was done"))
         .subcommand(heal::command())
+        .subcommand(trace::command())
         .subcommand(job::command())
         .subcommand(clock::command())
         .subcommand(account::command())
@@ -93,6 +96,7 @@ pub(crate) fn command() -> Command {
         .subcommand(usage::command())
         .subcommand(disk::command())
         .subcommand(class::command())
+        .subcommand(bucket::command())
         .subcommand(quota::command())
         .subcommand(domain::command())
         .subcommand(origin::command())
@@ -158,6 +162,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
             signed(matches, |client, output| kms_service::run(client, output, verb, matches))
         }
         ("collect", matches) => signed(matches, collect::run),
+        ("trace", matches) => signed(matches, |client, output| trace::run(client, output, matches)),
         ("usage", matches) => signed(matches, |client, output| usage::run(client, output, matches)),
         ("metadata", matches) => {
             let (verb, matches) = matches.subcommand().expect("clap requires a subcommand");
@@ -204,6 +209,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "class" => class::run(client, output, verb, matches),
                 "domain" => domain::run(client, output, verb, matches),
                 "origin" => origin::run(client, output, verb, matches),
+                "bucket" => bucket::list(client, output, matches),
                 "quota" => quota::run(client, output, verb, matches),
                 "disk" if verb == "list" => disk::list(client, output),
                 "node" if verb == "list" => node::list(client, output),

@@ -21,6 +21,7 @@ use http::{HeaderValue, Method, Response};
 
 use super::authenticate::{Authenticated, authenticate};
 use super::minio_metrics::{admit_scrape, is_scrape};
+use super::minio_trace::{TRACE_RIGHTS, answer_trace};
 use super::report::{CallerSlot, KnownCaller};
 use crate::bucket_traffic::TrafficByBucket;
 use crate::gateway::Gateway;
@@ -54,6 +55,7 @@ pub trait MinioPages: Send + Sync + 'static {
 pub(super) enum MinioCall {
     Page(MinioPage),
     Metrics,
+    Trace,
     /// A call from one of the tables of routes.
     Identity(&'static Route),
     Unsupported,
@@ -86,13 +88,16 @@ impl MinioCall {
         if *head.method == Method::GET && name == "info" {
             return Some(Self::Page(MinioPage::Info));
         }
+        if *head.method == Method::GET && name == "trace" {
+            return Some(Self::Trace);
+        }
         Some(gateway.iam().find_minio_route(head.method, name).map_or(Self::Unsupported, Self::Identity))
     }
 
     /// Returns the name of the operation in metrics and logs.
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Page(MinioPage::Info) | Self::Identity(_) | Self::Unsupported => "MinioAdmin",
+            Self::Page(MinioPage::Info) | Self::Trace | Self::Identity(_) | Self::Unsupported => "MinioAdmin",
             Self::Page(_) => "MinioHealth",
             Self::Metrics => "MinioMetrics",
         }
@@ -130,6 +135,15 @@ impl MinioCall {
             let (parts, answer) = gateway.iam().answer_minio(call).await?.into_parts();
             let head = ResponseHead { status: parts.status, headers: parts.headers };
             return Ok(Answer { head, body: ResponseBody::Whole(answer.into()) });
+        }
+        if let Self::Trace = self {
+            let (caller, _) = authenticate_caller(gateway, head, caller_slot).await?;
+            let values =
+                AdminValues { caller: &caller, client, headers: head.headers, now: gateway.context().clock.wall() };
+            // Not through `admit`: a trace shows all accounts, so MinIO's `admin:ServerTrace` must never grant one.
+            TRACE_RIGHTS.iter().try_for_each(|right| caller.require_admin_right(*right, &values))?;
+            body.note_authenticated();
+            return answer_trace(gateway, caller, client, head).await;
         }
         if let (Self::Metrics, Some(pages)) = (self, gateway.minio_pages()) {
             admit_scrape(gateway, client, head, caller_slot).await?;

@@ -1,5 +1,5 @@
 //! Tracks a request until the last byte of its answer. Then reports the request to the metrics, the access logs of the
-//! process and of the bucket, and the trace.
+//! process and of the bucket, the request's span, and the administrators who trace.
 //!
 //! This happens when the `Report` is dropped. So every request is reported exactly once, even if its client
 //! disconnects.
@@ -10,6 +10,7 @@ use std::task::{Context as PollContext, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_activity::{TraceLine, is_probe, shown};
 use cairn_bucket_logs::{AccessRecord, OperationLabel};
 use cairn_catalog::rows::UsageCount;
 use cairn_http_server::entrance::Client;
@@ -21,11 +22,12 @@ use cairn_runtime::{Clock, Instant};
 use cairn_s3::RequestHead;
 use cairn_s3::address::Namespace;
 use cairn_types::{BucketName, ObjectKey, UnixMillis};
-use http::StatusCode;
 use http::request::Parts;
+use http::{HeaderMap, StatusCode};
 use http_body::{Body, Frame, SizeHint};
 use parking_lot::Mutex;
 
+use super::traced::Traced;
 use crate::access_log::AccessLine;
 use crate::bucket_traffic::BucketTraffic;
 use crate::gateway::Gateway;
@@ -75,6 +77,8 @@ struct Details {
     operation: &'static str,
     bucket: Option<BucketName>,
     notes: Arc<Notes>,
+    /// `None` unless an administrator traces.
+    traced: Option<Box<Traced>>,
 }
 
 impl Report {
@@ -90,7 +94,8 @@ impl Report {
         // Every request gets notes, because its bucket may turn out to have access logs.
         let notes = Arc::<Notes>::default();
         parts.extensions.insert(Arc::clone(&notes));
-        let details = (span.id().is_some() || gateway.settings().access_log.is_some()).then(|| {
+        let is_traced = gateway.tracer().is_on() && !is_probe(operation);
+        let details = (is_traced || span.id().is_some() || gateway.settings().access_log.is_some()).then(|| {
             let head = RequestHead::of(parts);
             let (bucket, key) = named_bucket_and_key(gateway, Some(&head));
             if let Some(key) = key {
@@ -98,7 +103,8 @@ impl Report {
             }
             let (gateway, notes) = (gateway.clone(), Arc::clone(&notes));
             let time = clock.wall();
-            Box::new(Details { gateway, span, time, request_id, client, operation, bucket, notes })
+            let traced = is_traced.then(|| Traced::of(parts));
+            Box::new(Details { gateway, span, time, request_id, client, operation, bucket, notes, traced })
         });
         let in_flight = gateway.metrics().begin(operation);
         let (progress, caller) = (Progress::default(), CallerSlot::new());
@@ -111,6 +117,12 @@ impl Report {
 
     pub(super) fn span(&self) -> Option<SpanId> {
         self.details.as_ref()?.span.id()
+    }
+
+    pub(super) fn note_headers(&mut self, of_answer: &HeaderMap) {
+        if let Some(traced) = self.details.as_mut().and_then(|details| details.traced.as_mut()) {
+            traced.note_answer(of_answer);
+        }
     }
 
     /// Notes that the answer is ready. The returned body owns the report, which ends when the body is dropped.
@@ -161,7 +173,8 @@ impl Drop for Report {
             traffic.lock().sent_bytes += self.progress.sent_bytes;
         }
         self.log_in_bucket(took);
-        if let Some(details) = self.details.take() {
+        if let Some(mut details) = self.details.take() {
+            details.trace(self.caller.get(), &self.progress, took);
             details.log(self.caller.get(), &self.progress, took);
             details.end_span(&self.progress);
         }
@@ -169,6 +182,31 @@ impl Drop for Report {
 }
 
 impl Details {
+    fn trace(&mut self, known: Option<&KnownCaller>, progress: &Progress, took: Duration) {
+        let Some(mut traced) = self.traced.take() else { return };
+        let error = self.notes.error.get().copied();
+        traced.note_caller(known, error);
+        let Traced { line, claimed_key } = *traced;
+        let line = TraceLine {
+            time: self.time.to_string(),
+            end_time: UnixMillis(self.time.0 + took.as_millis() as u64).to_string(),
+            request_id: self.request_id.as_str().to_owned(),
+            client: self.client.address.to_string(),
+            operation: self.operation.to_owned(),
+            bucket: self.bucket.as_ref().map(|bucket| bucket.as_str().to_owned()),
+            key: self.notes.key.get().map(|key| shown::path(key.as_str())),
+            status: progress.status.map_or(CLIENT_HAS_LEFT, u16::from),
+            error_code: error.map(|code| code.as_str().to_owned()),
+            received_bytes: progress.received_bytes,
+            sent_bytes: progress.sent_bytes,
+            complete: progress.is_complete,
+            first_byte_us: progress.first_byte.map(|time| time.as_micros() as u64),
+            last_byte_us: took.as_micros() as u64,
+            ..line
+        };
+        self.gateway.tracer().record(&line, claimed_key.as_deref());
+    }
+
     fn log(&self, known: Option<&KnownCaller>, progress: &Progress, took: Duration) {
         let Some(log) = &self.gateway.settings().access_log else { return };
         let principal = known.map(|known| known.caller.principal());

@@ -315,7 +315,7 @@ impl Responder<'_> {
     pub(super) fn finish(
         &self,
         mut answer: Answer,
-        report: Report,
+        mut report: Report,
         ending: Ending,
         received_bytes: u64,
     ) -> Response<ReportedBody> {
@@ -336,6 +336,7 @@ impl Responder<'_> {
         if ending == Ending::Close {
             headers.insert(CONNECTION, CLOSE);
         }
+        report.note_headers(&headers);
         let mut response = Response::new(report.answered(status, received_bytes, body));
         *response.status_mut() = status;
         *response.headers_mut() = headers;

@@ -6,8 +6,8 @@ use http::StatusCode;
 use crate::api::{AdminAnswer, failed, to_json};
 use crate::procedures::{Procedure, ProcedureError, ProcessParts};
 
-/// This operation changes nothing. The console and waiting commands repeat it so often that it would flood the log.
-const POLLED_OPERATION: &str = "migration/status";
+/// These operations change nothing. The console and waiting commands repeat them so often that they would flood the log.
+const POLLED_OPERATIONS: [&str; 3] = ["activity/show", "migration/status", "trace/read"];
 
 /// A request for an operation, from a sender who has the right to it.
 ///
@@ -64,7 +64,7 @@ impl Call<'_> {
 
     fn done(&self, about: &str, created_key: Option<&str>, body: Vec<u8>) -> AdminAnswer {
         let (operation, credential) = (self.name, &self.by.credential);
-        if operation == POLLED_OPERATION {
+        if POLLED_OPERATIONS.contains(&operation) {
             tracing::debug!(operation, about, credential, "administrative operation done");
         } else {
             tracing::info!(operation, about, created_key, credential, "administrative operation done");
@@ -80,7 +80,9 @@ impl Call<'_> {
 
     fn procedure_begins(&self, about: &str) {
         let (operation, credential) = (self.name, &self.by.credential);
-        tracing::info!(operation, about, credential, "administrative operation begins");
+        if !POLLED_OPERATIONS.contains(&operation) {
+            tracing::info!(operation, about, credential, "administrative operation begins");
+        }
     }
 
     fn procedure_failed(&self, about: &str, error: &ProcedureError) -> AdminAnswer {

@@ -49,6 +49,7 @@ pub use procedures::{
     RestoreOutlook, RestoreReport, ResumeJob, RunJob, ShowRestoreOutlook, StandingRule, Verify,
 };
 pub use procedures::{BackupPlaceOwner, ReclaimBackups};
+pub use procedures::{ReadTrace, ShowActivity, StartTrace};
 pub use route::AdminOperation;
 pub use router::AdminRouter;
 pub use status::{

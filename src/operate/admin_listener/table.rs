@@ -2,8 +2,9 @@
 //! come from this table. [`crate::route`] explains the columns.
 
 use cairn_admin::{
-    account, class, clock, disk, domain, explain, group, identity_import, key, key_import, kms, kms_service, ldap,
-    limit, metering, node, origin, policy, provider, quota, remote, remote_identities, role, target, tier, user,
+    account, bucket, class, clock, disk, domain, explain, group, identity_import, key, key_import, key_survey, kms,
+    kms_service, ldap, limit, metering, node, origin, policy, provider, quota, remote, remote_identities, role, target,
+    tier, user,
 };
 use cairn_events::{backlog, set_aside};
 use cairn_lifecycle::preview;
@@ -29,6 +30,14 @@ routes! {
         GET "/admin/v1/status", Viewer, Page(pages::status, pages::ShowStatus => StatusPage);
         /// Shows the redundancy of the data and the progress of repairs. It also takes `?recent`.
         GET "/admin/v1/heal", Viewer, Page(pages::heal, pages::ShowHealing => HealPage);
+    }
+    "Activity" {
+        /// Shows the requests, errors, traffic and latency of all gateways in the last 15 minutes.
+        POST "/admin/v1/activity/show", Viewer, Procedure(procedures::ShowActivity);
+        /// Starts a trace of the requests of all gateways.
+        POST "/admin/v1/trace/start", Administrator, Procedure(procedures::StartTrace);
+        /// Returns the next lines of a trace.
+        POST "/admin/v1/trace/read", Administrator, Procedure(procedures::ReadTrace);
     }
     "Accounts" {
         /// Creates an account and its first access key.
@@ -63,6 +72,8 @@ routes! {
         POST "/admin/v1/key/import", Administrator, Perform(key_import::ImportKey);
         /// Lists the access keys of a user or of an account.
         POST "/admin/v1/key/list", Viewer, Perform(key::ListKeys);
+        /// Lists the access keys of all accounts and users, in pages.
+        POST "/admin/v1/key/list-all", Viewer, Perform(key_survey::ListAllKeys);
         /// Enables or disables an access key.
         POST "/admin/v1/key/set-state", Administrator, Perform(key::SetKeyState);
         /// Deletes an access key.
@@ -281,6 +292,10 @@ routes! {
         POST "/admin/v1/origin/show", Viewer, Perform(origin::ShowOrigin);
         /// Removes the origin of a bucket. The copies stay.
         POST "/admin/v1/origin/unset", Administrator, Perform(origin::UnsetOrigin);
+    }
+    "Buckets" {
+        /// Lists the buckets of all accounts, with their objects and sizes.
+        POST "/admin/v1/bucket/list", Viewer, Perform(bucket::ListBuckets);
     }
     "Quotas" {
         /// Sets bounds of a bucket or an account.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use cairn_activity::Board;
 use cairn_admin_listener::{AdminListener, Readiness};
 use cairn_catalog::rows::NodeProfile;
 use cairn_config::MetadataConfig;
@@ -19,6 +20,7 @@ use cairn_runtime::{Context, OnExit, Tasks, boxed};
 use cairn_types::{NodeId, NodeState, Role};
 use parking_lot::Mutex;
 
+use super::activity::WithBoard;
 use super::directory_use::absolute;
 use super::examine::in_directory;
 use super::finder;
@@ -140,7 +142,8 @@ impl MetadataRole {
         let healing = Context { tasks: healer.clone(), ..context.clone() };
         Healer::new(healing, self.client.clone(), leading_board, settings).start();
 
-        let handler = MetadataHandler::new(node.service()).with_credentials(self.trust.credentials.clone());
+        let metadata = MetadataHandler::new(node.service()).with_credentials(self.trust.credentials.clone());
+        let handler = WithBoard { metadata, board: Board::new(context.clone()) };
         let (platform, security) = (Arc::clone(&self.trust.platform), self.trust.security.clone());
         let port = MetadataPort { listener, security, handler: Arc::new(handler), node: node.clone() };
         let serve = async move { platform.serve_metadata(Context::current(), port).await };

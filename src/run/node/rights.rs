@@ -15,6 +15,7 @@ pub(super) const METHOD_RIGHTS: &[MethodRight] = &[
     allow("metadata/join", &[Gateway, Operator]),
     allow("metadata/oldest-reads", &[Gateway]),
     allow("metadata/export", &[Gateway]),
+    allow("metadata/activity", &[Gateway]),
     allow("metadata/report", &[Storage]),
     allow("metadata/hello", &[Metadata]),
     allow("metadata/host", &[Metadata]),

@@ -37,6 +37,7 @@ use cairn_telemetry::access_log::BufferedLog;
 use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
 
+use super::activity::start_activity;
 use super::backups::Backups;
 use super::cluster_key::{KeeperParts, KeyKeeper, KeyPlace};
 use super::console_port::ConsoleListener;
@@ -231,6 +232,7 @@ pub(super) async fn start_edge(
     status.show_jobs(Arc::clone(&overview), Arc::clone(&backups));
 
     let parts = ProcessParts {
+        activity: start_activity(process, &gateway, edge.node),
         context: context.clone(),
         client: edge.client.clone(),
         cluster_key: key_keeper,
@@ -306,6 +308,7 @@ impl Edge {
             outbound_proxy: self.settings.data_path.outbound_proxy.clone(),
             credential_roots: self.settings.credential_roots.clone(),
             own_addresses: own_addresses(s3_address),
+            website_listen: self.settings.website_listen,
             public_url: self.settings.console.public_url.as_ref().map(|url| format!("{}://{}", url.scheme, url.host)),
             finish_upgrade_after: self.finish_upgrade_after,
             idle_upload_limit: self.idle_upload_limit,

@@ -40,6 +40,7 @@ use super::members::RunningMembers;
 use super::process::Process;
 
 pub(super) use self::doubts::DoubtProblems;
+pub(super) use self::lines::shown_role;
 pub(super) use self::links::LinkProblems;
 pub(super) use self::needed_voter::ShardsInNeed;
 pub(super) use self::processes::ProcessProblems;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cairn_activity::Activity;
 use cairn_jobs::{Overview, Runner};
 use cairn_metadata::MetadataClient;
 use cairn_model::Model;
@@ -13,6 +14,7 @@ use serde::de::DeserializeOwned;
 
 use crate::backup_file::BackupEncoder;
 
+mod activity;
 mod backup;
 mod backup_place;
 mod cluster_key;
@@ -23,6 +25,7 @@ mod metadata_nodes;
 mod outlook;
 mod verify;
 
+pub use activity::{ReadTrace, ShowActivity, StartTrace};
 pub use backup::{CheckRestore, FinishRestore, LostLine, ReadBackup, RestoreReport};
 pub use backup_place::{BackupPlaceOwner, ReclaimBackups};
 pub use cluster_key::{
@@ -54,6 +57,7 @@ pub trait Procedure: DeserializeOwned + Send {
 
 /// The parts of a process with which procedures work.
 pub struct ProcessParts {
+    pub activity: Arc<Activity>,
     pub context: Context,
     pub client: MetadataClient,
     pub cluster_key: Arc<dyn KeyChanger>,

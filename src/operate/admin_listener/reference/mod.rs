@@ -17,9 +17,10 @@ mod declarations;
 const PAGE: &str = "../../../docs/reference/admin-api.md";
 
 /// The folders that declare the types of requests and answers.
-const FOLDERS: [&str; 9] = [
+const FOLDERS: [&str; 10] = [
     ".",
     "../admin",
+    "../../features/activity",
     "../../features/events",
     "../../features/iam/minio/import",
     "../../features/lifecycle",

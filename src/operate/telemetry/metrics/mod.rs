@@ -13,6 +13,7 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Result, anyhow};
+use cairn_activity::Counts;
 use cairn_directories::release;
 use cairn_runtime::{Clock, gauges};
 use rustix::param::{clock_ticks_per_second, page_size};
@@ -52,6 +53,11 @@ pub fn scrape(clock: &Clock) -> Page {
     page.add_samples(&gauges::read());
     add_resources(&mut page);
     page
+}
+
+/// Sums the counters of requests over all operations of clients. This is far cheaper than [`scrape`].
+pub fn request_counts() -> Counts {
+    VALUES.request_counts()
 }
 
 /// Adds the kernel's figures about this process. Returns `None` if `/proc` cannot be read.

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use cairn_activity::{Counts, LATENCY_BOUNDS, is_probe};
 use metrics::{Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use parking_lot::RwLock;
 
 use super::page::{Labels, Page};
 
 /// The upper bounds of the buckets of every histogram, in seconds.
-const BOUNDS: [f64; 16] =
-    [0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 60.0];
+const BOUNDS: [f64; 16] = LATENCY_BOUNDS;
 
 #[derive(Default)]
 pub(super) struct Values {
@@ -34,6 +34,35 @@ impl Values {
             page.add_histogram(name, labels, bounds.zip(counts).collect(), buckets.micros.load(Relaxed) as f64 / 1e6);
         });
     }
+
+    pub(super) fn request_counts(&self) -> Counts {
+        let mut counts = Counts::default();
+        for (key, count) in self.counters.0.read().iter().filter(|(key, _)| is_of_clients(key)) {
+            let sum = match (key.name(), label(key, "status")) {
+                ("cairn_s3_requests_total", Some("5xx")) => &mut counts.server_errors,
+                ("cairn_s3_requests_total", Some("4xx" | "501")) => &mut counts.client_errors,
+                ("cairn_s3_requests_total", _) => &mut counts.successes,
+                ("cairn_s3_received_bytes_total", _) => &mut counts.received_bytes,
+                ("cairn_s3_sent_bytes_total", _) => &mut counts.sent_bytes,
+                _ => continue,
+            };
+            *sum += count.load(Relaxed);
+        }
+        for (key, buckets) in self.histograms.0.read().iter() {
+            if key.name() == "cairn_s3_first_byte_seconds" && is_of_clients(key) {
+                counts.first_byte.iter_mut().zip(&buckets.counts).for_each(|(sum, count)| *sum += count.load(Relaxed));
+            }
+        }
+        counts
+    }
+}
+
+fn label<'a>(key: &'a Key, name: &str) -> Option<&'a str> {
+    key.labels().find(|label| label.key() == name).map(metrics::Label::value)
+}
+
+fn is_of_clients(key: &Key) -> bool {
+    label(key, "operation").is_some_and(|operation| !is_probe(operation))
 }
 
 impl Recorder for Values {

@@ -18,7 +18,7 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("admin scanner", "Use `cairn admin heal status` and `cairn admin job list`"),
     ("admin service unfreeze", "Leave it out, because Cairn cannot be frozen"),
     ("admin top", "Use the metrics of docs/operate/monitoring.md"),
-    ("admin trace", "Use the access log of docs/operate/monitoring.md"),
+    ("admin trace", "Use `cairn admin trace`, or the real mc"),
     ("admin update", "Start a newer image"),
     ("admin user sts", "Use `aws sts get-caller-identity` with the temporary keys"),
     ("batch", "Use `cairn migrate` to copy, and `mc ilm rule add` to expire"),

@@ -110,7 +110,7 @@ pub(super) fn nodes(members: &Members, responses: &Responses) -> Vec<NodeLine> {
 /// A replicator registers with the role of its certificate, `gateway`, because its identity and its rights depend on
 /// that role. Its session tells it from a gateway. A stopped node has no session, so its name decides: `cluster up`,
 /// the Helm chart and the manual all give names such as `replicator-1`.
-fn shown_role(member: &MemberNode, open: &OpenSessions) -> String {
+pub(crate) fn shown_role(member: &MemberNode, open: &OpenSessions) -> String {
     let profile = &member.row.profile;
     let is_replicator = match open.sessions.iter().rfind(|session| session.row.node == member.node) {
         Some(session) => session.row.purpose == replicator::SESSION_PURPOSE,
