@@ -122,10 +122,12 @@ fn details(page: &StatusPage, to: &mut String) -> fmt::Result {
 }
 
 fn backup(line: &BackupLine, to: &mut String) -> fmt::Result {
-    match line.age_seconds.map(|seconds| seconds / 60) {
-        None => writeln!(to, "last backup: none"),
-        Some(minutes @ ..120) => writeln!(to, "last backup: {minutes} min ago"),
-        Some(minutes) => writeln!(to, "last backup: {} h ago", minutes / 60),
+    let newest = line.age_seconds.into_iter().chain(line.downloaded_age_seconds).min();
+    let kind = if newest == line.age_seconds { "" } else { " (downloaded)" };
+    match newest.map(|seconds| seconds / 60) {
+        None => writeln!(to, "last backup: none known"),
+        Some(minutes @ ..120) => writeln!(to, "last backup: {minutes} min ago{kind}"),
+        Some(minutes) => writeln!(to, "last backup: {} h ago{kind}", minutes / 60),
     }
 }
 

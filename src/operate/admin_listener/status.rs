@@ -275,7 +275,7 @@ pub struct MemberLine {
     pub is_slow: bool,
 }
 
-/// The last automatic backup of the metadata.
+/// The last automatic backup of the metadata, and the last download of one.
 #[derive(Serialize, Deserialize, Default, Debug)]
 pub struct BackupLine {
     /// The setting `backup-to` of the process that answers, or `data directories`. `None` if backups are off.
@@ -286,6 +286,12 @@ pub struct BackupLine {
     pub bytes: Option<u64>,
     /// Its copies, each as a path or as `REMOTE/BUCKET/KEY`.
     pub files: Vec<String>,
+    /// When `metadata/backup` last handed out a whole backup, to the command or to the console. `None` if no such
+    /// time is known. Cairn cannot tell whether the file was kept.
+    #[serde(default)]
+    pub downloaded: Option<String>,
+    #[serde(default)]
+    pub downloaded_age_seconds: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize, Debug)]

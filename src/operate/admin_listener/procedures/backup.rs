@@ -111,6 +111,9 @@ impl Procedure for ReadBackup {
             bytes.extend(parts.encoder.piece(&piece));
             sources.extend((!piece.is_last).then_some((shard, node)));
         }
+        if sources.is_empty() && !bytes.is_empty() {
+            parts.backups.note_download().await;
+        }
         let next = (!sources.is_empty()).then(|| ReadBackup { backup: self.backup, piece: self.piece + 1, sources });
         Ok(BackupBytes { base64: BASE64_STANDARD.encode(bytes), next })
     }

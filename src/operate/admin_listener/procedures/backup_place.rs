@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Procedure, ProcedureError, ProcessParts};
 
-/// The place that `backup-to` names.
+/// The keeper of the backups, and of the place that `backup-to` names.
 #[async_trait]
 pub trait BackupPlaceOwner: Send + Sync {
     /// Returns the evidence that another cluster with this id has used the place. Changes nothing, so it also works
@@ -15,6 +15,9 @@ pub trait BackupPlaceOwner: Send + Sync {
 
     /// Takes the place over, if another cluster has used it. Fails during an unfinished restore, and in a rehearsal.
     async fn reclaim(&self) -> Result<(), ProcedureError>;
+
+    /// Notes for the status that a whole backup was handed out. A failure is only logged.
+    async fn note_download(&self);
 }
 
 /// Takes the place of the backups over from another cluster with this id.

@@ -96,7 +96,9 @@ impl ProblemSource for Backups {
 impl Backups {
     /// Describes the backups for the status page. Returns `None` if the root shard does not answer.
     pub(crate) async fn line(&self, deadline: Instant) -> Option<BackupLine> {
-        let listed = self.store.read(deadline).await.ok()?;
+        let (listed, downloaded) = futures::join!(self.store.read(deadline), self.downloads.last(deadline));
+        let listed = listed.ok()?;
+        let downloaded = downloaded.ok().flatten();
         let last = listed.list.last();
         let files = last.iter().flat_map(|last| last.places.iter().map(|place| format!("{place}/{}", last.name)));
         Some(BackupLine {
@@ -105,6 +107,8 @@ impl Backups {
             age_seconds: last.map(|last| self.clock().wall().since(last.taken).as_secs()),
             bytes: last.map(|last| last.bytes).filter(|bytes| *bytes > 0),
             files: files.collect(),
+            downloaded: downloaded.map(|time| time.to_string()),
+            downloaded_age_seconds: downloaded.map(|time| self.clock().wall().since(time).as_secs()),
         })
     }
 }

@@ -63,6 +63,8 @@ pub(super) const REPORT_PAUSE: Duration = Duration::from_millis(200);
 
 /// Longest wait for one answer of the metadata, and for one call to a device.
 pub(super) const ANSWER_WAIT_MAX: Duration = Duration::from_mins(1);
+/// Longest wait for the note of a download. The last piece of the backup waits for it.
+pub(super) const NOTE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Smallest part of an upload to a remote, in bytes. It is held in memory.
 pub(super) const PART_BYTES_MIN: u64 = 16 * MIB;

@@ -10,6 +10,7 @@
 //! at the places where a copy was begun: it removes a partial file, and counts a file with the final name as a backup.
 
 mod claims;
+mod downloads;
 mod folder;
 mod job;
 mod limits;
@@ -34,6 +35,7 @@ use cairn_runtime::{Clock, Instant, boxed};
 use cairn_types::NodeId;
 use parking_lot::Mutex;
 
+use self::downloads::Downloads;
 use self::folder::{OwnDisk, OwnDisks};
 use self::limits::{ANSWER_WAIT_MAX, REPLACE_AFTER};
 use self::list::ListedBackup;
@@ -58,6 +60,7 @@ pub(crate) struct Backups {
     /// `None` in a gateway.
     disks: Option<Arc<LocalDisks>>,
     store: ListStore,
+    downloads: Downloads,
     started: Instant,
     /// Locked during a pass, and during the backup before an upgrade.
     work: tokio::sync::Mutex<Work>,
@@ -94,9 +97,10 @@ enum Occasion {
 impl Backups {
     pub(crate) fn new(model: Model, to: BackupTo, node: NodeId, disks: Option<Arc<LocalDisks>>) -> Arc<Self> {
         let store = ListStore::new(model.objects().session().clone());
+        let downloads = Downloads::new(model.objects().session().clone());
         let started = model.context().clock.now();
         let work = tokio::sync::Mutex::default();
-        Arc::new(Self { model, to, node, disks, store, started, work, upgrade_attempt: Mutex::default() })
+        Arc::new(Self { model, to, node, disks, store, downloads, started, work, upgrade_attempt: Mutex::default() })
     }
 
     /// Writes a backup if the occasion calls for one, and removes old files. Returns whether a backup was written.

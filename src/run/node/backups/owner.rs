@@ -11,6 +11,7 @@ use cairn_runtime::boxed;
 use super::Backups;
 use super::claims::{OwnerRecord, Standing};
 use super::folder::OwnDisks;
+use super::limits::NOTE_WAIT_MAX;
 use super::place::Place;
 use super::store::Listed;
 
@@ -164,5 +165,11 @@ impl BackupPlaceOwner for Backups {
 
     async fn reclaim(&self) -> Result<(), ProcedureError> {
         self.take_over().await.map_err(|error| ProcedureError::conflict(format!("{error:#}")))
+    }
+
+    async fn note_download(&self) {
+        if let Err(error) = self.downloads.note(self.clock().now() + NOTE_WAIT_MAX).await {
+            tracing::warn!("the status may not show the backup that was just downloaded: {error:#}");
+        }
     }
 }
