@@ -2,6 +2,8 @@
 
 import { session } from "../../api/session.js";
 import { h } from "../../lib/dom.js";
+import { href } from "../../lib/route.js";
+import { about } from "../../ui/about.js";
 import { icon } from "../../ui/icon.js";
 import { empty, pageHead } from "../../ui/layout.js";
 import { notice } from "../../ui/notice.js";
@@ -23,7 +25,7 @@ import { problemsOf, tolerances, UNKNOWN_VERDICT, verdictOf } from "./verdict.js
 const SHOWN_OF_A_KIND = 3;
 
 export function clusterPage() {
-  const head = pageHead({ title: "Cluster" });
+  const head = pageHead({ title: "Cluster", actions: about() });
   const text = "Only administrators and viewers see the cluster. Ask an administrator for such a role.";
   if (!session().mark) return [head, empty({ icon: "lock", title: "You may not see this page", text })];
   const refresh = () => renewStatus().then(() => shown.reload());
@@ -57,7 +59,7 @@ function sections(figures, refresh) {
     heal && stuckCard(heal),
     nodesCard(figures, refresh),
     shardsCard(status),
-    backupsCard(status),
+    backupsCard(status, h("a", { href: href("services-backups") }, "Backups")),
     jobsCard(status.jobs, refresh),
   ];
 }

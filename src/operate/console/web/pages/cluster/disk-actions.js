@@ -13,7 +13,7 @@ const ACTIONS = {
     done: "is being drained",
   },
   Replace: {
-    text: "First mount an empty disk at this path. Cairn gives up the old disk, and rebuilds its data. It refuses if the old disk still works, or if data would be lost.",
+    text: "First mount an empty disk at this path. That is a step outside the console, on the machine of the disk. Cairn then gives up the old disk, and rebuilds its data. It refuses if the old disk still works, or if data would be lost.",
     done: "is replaced",
   },
   Remove: {

@@ -20,7 +20,7 @@ import { sleep } from "../../lib/tasks.js";
  * @typedef {{disks: Tolerance, nodes: Tolerance, zones: Tolerance}} MayFail
  * @typedef {{class: string, geometry: string, across: string, disks: number[], takes_writes: boolean}} Pool
  * @typedef {{to: string | null, taken: string | null, age_seconds: number | null, bytes: number | null,
- *   files: string[]}} Backup
+ *   files: string[], downloaded?: string | null, downloaded_age_seconds?: number | null}} Backup
  * @typedef {{cluster: string | null, nodes: NodeLine[], disks: DiskLine[], shards: Shard[], pools: Pool[], jobs: Job[],
  *   degraded_blobs: number | null, may_fail: MayFail | null, problems: {kind: string, text: string}[],
  *   notices: {kind: string, text: string}[],

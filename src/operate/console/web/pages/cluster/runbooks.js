@@ -1,6 +1,7 @@
 // The essential steps of docs/operate/runbooks.md for each kind of problem in src/meta/jobs/problem.rs.
 
 import { h } from "../../lib/dom.js";
+import { manualLink } from "../../ui/about.js";
 
 /** @typedef {{title: string, plural?: string, short: string, isGrave?: true, manual: string, steps: string[]}} Runbook */
 
@@ -16,7 +17,7 @@ export const RUNBOOKS = {
     manual: "runbooks.md#CairnShardWithoutLeader",
     steps: [
       "Start the missing metadata nodes. More than half of them must run and reach each other.",
-      "Only if their data is gone for good, follow “The majority is lost” in docs/operate/metadata.md.",
+      "Only if their data is gone for good, follow “The majority is lost” from the runbook.",
     ],
   },
   disk_missing: {
@@ -27,7 +28,7 @@ export const RUNBOOKS = {
     manual: "runbooks.md#CairnDiskMissing",
     steps: [
       "If the disk still works, mount it. Cairn finds it within seconds.",
-      "Otherwise mount an empty disk in its place, and replace it.",
+      "Otherwise mount an empty disk in its place, which is a step outside the console. Then replace the disk.",
     ],
   },
   node_down: {
@@ -101,7 +102,7 @@ export const RUNBOOKS = {
     manual: "runbooks.md#CairnMetadataMemberFailed",
     steps: [
       "Stop no other node: the next failure may stop the cluster.",
-      "Mend the named cause. docs/operate/metadata.md has the steps for each one.",
+      "Mend the named cause. The runbook leads to the steps for each one.",
     ],
   },
   disk_full: {
@@ -198,7 +199,7 @@ export const RUNBOOKS = {
     title: "A tier does not answer",
     short: "Tier unavailable",
     manual: "runbooks.md#CairnTierUnavailable",
-    steps: ["Run `cairn admin tier check` for the tier. It prints the server's answer."],
+    steps: ["Check the tier under Services, or with `cairn admin tier check`. Both show the server's answer."],
   },
   events_lost: {
     title: "Events are lost",
@@ -246,13 +247,13 @@ export const RUNBOOKS = {
     title: "A target has refused events",
     short: "Events set aside",
     manual: "runbooks.md#CairnEventsSetAside",
-    steps: ["Run `cairn admin target set-aside`.", "Repair the receiver and retry the events, or drop them."],
+    steps: ["Look at the refused events under Services.", "Repair the receiver and retry the events, or drop them."],
   },
   events_late: {
     title: "A target does not take its events",
     short: "Events late",
     manual: "runbooks.md#CairnEventsLate",
-    steps: ["Run `cairn admin target status`.", "Repair the target, or skip the refused event."],
+    steps: ["Look at the target under Services.", "Repair the target, or skip the refused event."],
   },
   job_fails: {
     title: "A background job fails",
@@ -312,16 +313,21 @@ export const RUNBOOKS = {
 
 /** @param {Runbook} runbook */
 export function stepsOf({ steps, manual }) {
-  const [file, section] = manual.split("#");
   const items = steps.map((step) => h("li", {}, sentence(step)));
-  return [h("ol", {}, items), h("p", { class: "hint" }, `Runbook: “${section}” in docs/operate/${file}`)];
+  return [h("ol", {}, items), h("p", {}, manualLink("Read the runbook", manual))];
 }
 
 /**
- * Shows a message as a sentence, and its parts in backticks as code.
+ * Shows a message as a sentence, its parts in backticks as code, and the paths of the manual as links.
  * @param {string} text
  */
 export function sentence(text) {
   const whole = text.replace(/^./, (first) => first.toUpperCase()).replace(/\.?$/, ".");
-  return whole.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
+  return whole.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : withLinks(part)));
+}
+
+/** @param {string} text */
+function withLinks(text) {
+  const parts = text.split(/docs\/operate\/([\w-]+\.md(?:#[\w-]+)?)/);
+  return parts.map((part, index) => (index % 2 ? manualLink("the manual", part) : part));
 }

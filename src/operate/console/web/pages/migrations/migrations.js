@@ -1,15 +1,21 @@
-// The page Migrations: the figures of `cairn migrate status`.
+// The page Migrations: the figures of `cairn migrate status`, and the buttons for the other commands.
 
 import { admin } from "../../api/services.js";
 import { session } from "../../api/session.js";
 import { h } from "../../lib/dom.js";
 import { count, duration, size, time } from "../../lib/format.js";
-import { button } from "../../ui/button.js";
 import { badge, card, empty, facts, pageHead } from "../../ui/layout.js";
 import { notice } from "../../ui/notice.js";
 import { table } from "../../ui/table.js";
 import { view } from "../../ui/view.js";
 import { sentence } from "../cluster/runbooks.js";
+import { adminButton } from "../services/parts.js";
+import { checkSources } from "./last-check.js";
+import { askAndOrder } from "./orders.js";
+import { copiesOf, proofDetails } from "./proof.js";
+import { startMigration } from "./start.js";
+
+/** @import {Copies, Proof} from "./proof.js" */
 
 /**
  * @typedef {{bucket: string, prefix: string, source: string, state: string, problem: string | null, started: string,
@@ -18,30 +24,41 @@ import { sentence } from "../cluster/runbooks.js";
  *   total_bytes: number | null, versions_per_second: number, bytes_per_second: number, seconds_left: number | null,
  *   set_aside: number, conflicts: number, failures: {key: string, kind: string, reason: string}[],
  *   bytes_per_second_limit: number | null, requests_per_second_limit: number | null,
- *   hidden?: Copies, needs_hidden_choice?: boolean, proof: Proof | null, proof_is_outdated: boolean}} Migration
- * @typedef {{keys: number, versions: number, bytes: number}} Copies
- * @typedef {{equal: boolean, accepted?: number, kept?: {count: number} | null, reservations?: {text: string}[],
- *   hidden?: Copies & {fate: string, freed_versions: number}}} Proof
+ *   hidden?: Copies, needs_hidden_choice?: boolean, proof: Proof | null, proof_is_outdated: boolean,
+ *   complete_pass: number, options?: string[],
+ *   write_back_status?: {state: string, reason: string | null, lag_versions: number} | null}} Migration
  */
 
 /** @type {Record<string, [import("../../ui/notice.js").Tone, string]>} the tone and the meaning of each state */
 const STATES = {
   starting: ["info", "The bucket is being prepared"],
   copying: ["info", "The first pass copies the source"],
-  following: ["good", "Passes copy new changes. Once nobody writes to the source, run `cairn migrate finish BUCKET`"],
+  following: ["good", "Passes copy new changes. Once nobody writes to the source, finish the migration"],
   paused: ["warning", "No pass runs until the migration is resumed"],
-  suspended: ["bad", "The metadata was restored. Resume or cancel the migration with `cairn migrate`"],
+  suspended: ["bad", "The metadata was restored. Resume or cancel the migration"],
   stopped: ["bad", "Remove the cause, then resume the migration"],
   held: ["bad", "The source has lost many keys. Passes still copy, and clients see all copies until you decide"],
   finishing: ["info", "The last pass runs"],
   verifying: ["info", "Both sides are being compared"],
   detaching: ["info", "The bucket is being detached from its source"],
 };
-/** @type {Record<string, string>} */
-const ACTIONS = { copying: "Pause", following: "Pause", paused: "Resume", stopped: "Resume" };
+/** @type {Record<string, ("Pause" | "Resume" | "Verify" | "Finish" | "Cancel")[]>} the buttons of each state */
+const VERBS = {
+  starting: ["Cancel"],
+  copying: ["Pause", "Finish", "Cancel"],
+  following: ["Pause", "Verify", "Finish", "Cancel"],
+  paused: ["Resume", "Cancel"],
+  suspended: ["Resume", "Cancel"],
+  stopped: ["Resume", "Cancel"],
+  held: ["Resume", "Verify", "Finish", "Cancel"],
+  finishing: ["Pause", "Cancel"],
+  verifying: ["Pause", "Cancel"],
+};
 
 export function migrationsPage() {
-  const head = pageHead({ title: "Migrations" });
+  const start = () => startMigration(() => shown.reload());
+  const actions = adminButton("Start a migration", start, { kind: "primary", icon: "plus" });
+  const head = pageHead({ title: "Migrations", actions });
   const text = "Only administrators and viewers see migrations. Ask an administrator for such a role.";
   if (!session().mark) return [head, empty({ icon: "lock", title: "You may not see this page", text })];
   /** @type {import("../../ui/view.js").View} */
@@ -58,9 +75,7 @@ export function migrationsPage() {
  * @param {() => unknown} refresh
  */
 function sections(migrations, refresh) {
-  const text = sentence(
-    "`cairn migrate from URL` moves a whole S3 server in. `cairn migrate start` also takes Azure, a folder or URLs",
-  );
+  const text = "A migration moves the buckets of another S3 server, an Azure container or a folder into Cairn.";
   if (migrations.length === 0) return empty({ icon: "download", title: "No bucket is being migrated", text });
   const ended = migrations.filter(({ state }) => state === "finished" || state === "cancelled");
   const isCalm = (/** @type {Migration} */ one) => Number(!one.problem && !hasFindings(one));
@@ -81,29 +96,36 @@ function migrationCard(migration, refresh) {
   const { bucket, state, problem } = migration;
   const [tone, meaning] = STATES[state] ?? [];
   const isClouded = tone === "good" && (problem || hasFindings(migration));
-  const actions = [badge(state, isClouded ? "warning" : tone), switchButton(migration, refresh)];
+  const actions = [badge(state, isClouded ? "warning" : tone), orderButtons(migration, refresh)];
   return card(
-    { title: placeOf(migration), text: meaning && sentence(meaning.replace("BUCKET", bucket)), actions },
+    { title: placeOf(migration), text: meaning && sentence(meaning), actions },
     problem && notice(tone === "bad" ? "bad" : "warning", h("p", {}, sentence(problem))),
     choiceNotice(migration),
+    writeBackNotice(migration),
     progressBar(migration),
     h("div", { class: "columns" }, progressFacts(migration), generalFacts(migration)),
     failureList(migration),
+    migration.proof && [h("h3", {}, "Proof"), proofDetails(bucket, migration.proof)],
     reservationList([migration]),
   );
 }
 
 /** @param {Migration} migration */
-function choiceNotice({ bucket, state, needs_hidden_choice }) {
+function choiceNotice({ state, needs_hidden_choice }) {
   // The problem of a held migration names the choices already.
   if (!needs_hidden_choice || state === "held") return null;
-  const text = `The last finish has met more hidden copies than it may free. Repeat \`cairn migrate finish ${bucket}\``;
-  return notice("warning", h("p", {}, sentence(text)));
+  return notice("warning", "The last finish has met more hidden copies than it may free. Finish again, and decide.");
 }
 
-/** @param {Copies} copies */
-function copiesOf({ keys, versions, bytes }) {
-  return `${count(versions, "version")} of ${count(keys, "key")}, ${size(bytes)}`;
+/** @param {Migration} migration */
+function writeBackNotice({ bucket, source, write_back, write_back_status: status }) {
+  if (!write_back) return null;
+  const effect = `A delete in ${bucket} also deletes at ${source}, until the bucket's replication rule is deleted.`;
+  const lag = status
+    ? `Write-back is ${status.state.replace("-", " ")}, and ${count(status.lag_versions, "change waits", "changes wait")}.`
+    : "";
+  const reason = status?.reason && h("p", {}, sentence(status.reason));
+  return notice(status?.state === "in-step" ? "info" : "warning", h("p", {}, `${effect} ${lag}`), reason);
 }
 
 /**
@@ -133,16 +155,19 @@ function placeOf({ bucket, prefix }) {
  * @param {Migration} migration
  * @param {() => unknown} refresh
  */
-function switchButton({ bucket, state }, refresh) {
-  const [verb, id] = [ACTIONS[state], `migration-${bucket}`];
-  if (!verb || session().mark !== "admin") return null;
-  const action = async () => {
-    await admin(`migration/${verb.toLowerCase()}`, { bucket });
-    await refresh();
-    // "Resume" takes the place of "Pause", and so its focus.
-    if (document.activeElement?.localName === "cairn-view") document.getElementById(id)?.focus();
-  };
-  return Object.assign(button(verb, action, { label: `${verb} ${bucket}` }), { id });
+function orderButtons({ bucket, state }, refresh) {
+  const id = `migration-${bucket}`;
+  return (VERBS[state] ?? []).map((verb, index) => {
+    const action = async () => {
+      const isHarmless = verb === "Pause" || (verb === "Resume" && state === "paused");
+      await (isHarmless ? admin(`migration/${verb.toLowerCase()}`, { bucket }) : askAndOrder(verb, bucket));
+      await refresh();
+      // "Resume" takes the place of "Pause", and so its focus.
+      if (document.activeElement?.localName === "cairn-view") document.getElementById(id)?.focus();
+    };
+    const made = adminButton(verb, action, { label: `${verb} ${bucket}` });
+    return made && index === 0 ? Object.assign(made, { id }) : made;
+  });
 }
 
 /**
@@ -188,7 +213,7 @@ function generalFacts(migration) {
 /** @param {Migration} migration */
 function failureList({ bucket, set_aside, conflicts, failures }) {
   const counts = [set_aside && `${count(set_aside, "key")} set aside`, conflicts && count(conflicts, "conflict")];
-  const rest = sentence(`These are the first ones. \`cairn migrate verify ${bucket}\` reports all`);
+  const rest = sentence(`These are the first ones. “Verify” or \`cairn migrate verify ${bucket}\` reports all`);
   if (!counts.some(Boolean)) return null;
   const list = table(`Failures of ${bucket}`, failures, [
     { title: "Key", cell: ({ key }) => h("span", { class: "name" }, key) },
@@ -212,7 +237,9 @@ function endedCard(migrations) {
     { title: "Ended", kind: "short", cell: ({ ended }) => time(ended) },
     { title: "Copied", kind: "number", cell: copiedOf },
   ]);
-  return card({ title: "Ended" }, list, migrations.map(hiddenFate), reservationList(migrations));
+  const text = "Before you give up a source, check it for buckets and writes that have not moved, and take a backup.";
+  const head = { title: "Ended", text, actions: adminButton("Check the sources", checkSources) };
+  return card(head, list, migrations.map(writeBackNotice), migrations.map(hiddenFate), reservationList(migrations));
 }
 
 /**
