@@ -50,9 +50,11 @@ mod select_memory;
 mod settings;
 mod steps;
 
+pub use access::{BucketUse, Forecast, Need, VisibleBucket, VisibleBuckets};
 pub use access_log::AccessLog;
 pub use bucket_traffic::{BucketTraffic, RequestCounts, TrafficByBucket};
 pub use gateway::{Gateway, Port};
 pub use images::ImageSettings;
 pub use pipeline::{ConsolePort, MinioPage, MinioPages, Visit};
 pub use settings::{AclSharing, ClientLimits, GatewaySettings, GatewaySettingsError, MinioMetrics};
+pub use steps::edit::ObjectEdit;

@@ -121,4 +121,13 @@ pub const ANSWER_QUEUES: usize = 61;
 /// Most buckets whose requests are counted for MinIO's metrics. Each adds some series for every operation in use.
 pub const COUNTED_BUCKETS_MAX: usize = 1_000;
 
+/// Most buckets of an account that the console's list searches. Bounds the wait for the first row.
+pub const SEARCHED_BUCKETS_MAX: usize = 10_000;
+/// Lookups of bucket policies that such a search has in flight.
+pub const BUCKET_LOOKUPS_AT_ONCE: usize = 16;
+/// Most buckets that are looked up because a policy names them. Each costs one query.
+pub const NAMED_BUCKETS_MAX: usize = 100;
+/// Most folders of one bucket that are tried because a policy names them. Each costs one decision.
+pub const FOLDERS_TRIED_MAX: usize = 100;
+
 const _: () = assert!(DOCUMENT_MEMORY_MIN as usize / 9 * 4 >= cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);

@@ -9,7 +9,7 @@ use std::cell::{Cell, OnceCell};
 use cairn_catalog::rows::ObjectMeta;
 use cairn_model::identity::{Identity, Token};
 use cairn_model::kms::KeyId;
-use cairn_policy::{Action, ConditionKey, Fact, KeyGroup, RequestContext, Value, Values};
+use cairn_policy::{Action, ActionScope, ConditionKey, Fact, KeyGroup, RequestContext, Value, Values};
 use cairn_s3::RequestHead;
 use cairn_s3::address::{CopySource, Namespace};
 use cairn_s3::auth::AuthScheme;
@@ -311,6 +311,12 @@ impl RequestContext for ConditionValues<'_> {
 
     fn has_minio_rules(&self) -> bool {
         self.is_from_minio
+    }
+
+    fn is_open(&self, key: &ConditionKey) -> bool {
+        self.request.overrides.is_forecast
+            && key.fact().varies_by_request()
+            && (key.fact() != Fact::Prefix || self.prefix.is_none() && self.action.scope() == ActionScope::Bucket)
     }
 }
 

@@ -20,6 +20,7 @@
 
 mod authorised_bucket;
 mod conditions;
+mod forecast;
 mod kinds;
 mod minio;
 mod missing_object;
@@ -38,6 +39,7 @@ pub(crate) use authorised_bucket::{
 };
 pub(crate) use cairn_model::buckets::is_private_replica;
 pub(crate) use conditions::setting_headers;
+pub use forecast::{BucketUse, Forecast, Need, VisibleBucket, VisibleBuckets};
 pub(crate) use kinds::{
     Access, DecidedBeforeServing, DecidedWhenFound, OnAccount, OnArn, OnBucketList, OnDownload, OnNewBucket, Shown,
 };

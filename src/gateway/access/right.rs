@@ -32,6 +32,8 @@ pub(crate) enum RightTarget {
     /// A version of an object, or the latest version if the id is `None`. The object may not exist; if it does, its ACL
     /// or tags may matter.
     Object(ObjectKey, Option<VersionId>),
+    /// Some object whose key begins with the given text. Only a forecast asks about this.
+    SomeKey(String),
     /// The object that this request creates.
     NewObject(ObjectKey),
     /// A multipart upload. The id is `None` for the request that creates the upload.

@@ -218,7 +218,7 @@ pub(super) fn decide_before_tags(
 }
 
 /// Decides like `decide_right`, with the condition values in `values`.
-fn decide_with_values(
+pub(super) fn decide_with_values(
     exchange: &Exchange,
     bucket: &Bucket,
     right: &Right,
@@ -235,6 +235,9 @@ fn decide_with_values(
         RightTarget::Bucket | RightTarget::Listing(_) => AccessedResource::Bucket(access),
         RightTarget::Object(key, _) => {
             AccessedResource::Object { bucket: access, key, state: target_state.for_policy(access) }
+        }
+        RightTarget::SomeKey(prefix) => {
+            AccessedResource::SomeKey { bucket: access, prefix, state: target_state.for_policy(access) }
         }
         RightTarget::NewObject(key) => AccessedResource::Object { bucket: access, key, state: ObjectState::Absent },
         RightTarget::Upload(key, _) => {
@@ -267,7 +270,7 @@ fn decide_with_values(
     decision
 }
 
-fn values_for_right<'a>(
+pub(super) fn values_for_right<'a>(
     exchange: &'a Exchange,
     bucket: &'a Bucket,
     right: &'a Right,
@@ -276,7 +279,9 @@ fn values_for_right<'a>(
     let (version, prefix) = match &right.target {
         RightTarget::Object(_, version) => (version.clone(), None),
         RightTarget::Listing(key) => (None, Some(key.as_str())),
-        RightTarget::Bucket | RightTarget::NewObject(_) | RightTarget::Upload(..) => (None, None),
+        RightTarget::Bucket | RightTarget::SomeKey(_) | RightTarget::NewObject(_) | RightTarget::Upload(..) => {
+            (None, None)
+        }
     };
     ConditionValues {
         version,

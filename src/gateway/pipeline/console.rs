@@ -1,12 +1,16 @@
 //! The entry point for requests to the console's port. `cairn-console` answers them, mostly by sending signed requests
 //! of its own through the pipeline.
 
+mod trial;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_http_server::connections::UnauthenticatedSender;
 use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody, ResponseBody};
+use cairn_model::identity::Identity;
+use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_runtime::boxed;
 use cairn_runtime::joiner::Joiner;
 use cairn_s3::address::KnownHost;
@@ -19,8 +23,9 @@ use hyper::body::Incoming;
 use parking_lot::Mutex;
 
 use super::serve::{Ending, answer_numbered, decide_ending};
+use crate::access::{Forecast, NO_KEYS};
 use crate::gateway::Gateway;
-use crate::request::RequestId;
+use crate::request::{Caller, ConditionOverrides, Exchange, RequestFacts, RequestId};
 
 /// Answers the requests to the console's port.
 pub trait ConsolePort: Send + Sync {
@@ -114,6 +119,31 @@ impl Visit {
     pub async fn call(&self, request: Request<Bytes>) -> Response<ResponseBody> {
         let (head, body) = request.into_parts();
         self.through_pipeline(Arc::default(), head, RequestBody::in_memory(body)).await
+    }
+
+    /// Begins to forecast the requests that `identity` could send from this client, with the headers of `head`.
+    pub fn forecast(&self, identity: Arc<Identity>, head: Parts) -> Forecast {
+        let clock = &self.gateway.context().clock;
+        let facts = RequestFacts {
+            parts: Arc::new(head),
+            client: self.client,
+            now: clock.wall(),
+            signature: None,
+            keys: NO_KEYS,
+            overrides: ConditionOverrides { is_forecast: true, ..ConditionOverrides::default() },
+        };
+        Forecast::new(Exchange {
+            gateway: self.gateway.clone(),
+            namespace: identity.namespace().clone(),
+            caller: Caller::Authenticated(identity),
+            request_id: self.request_id,
+            operation: "Forecast",
+            facts: Arc::new(facts),
+            is_paying: false,
+            began: self.gateway.buckets().moment(),
+            deadline: clock.now() + CATALOG_WAIT_MAX,
+            anonymous_grant: None,
+        })
     }
 
     fn take_body(&self) -> RequestBody {

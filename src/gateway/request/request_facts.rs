@@ -82,6 +82,8 @@ pub(crate) struct ConditionOverrides {
     /// The stored object whose settings are in `stored_headers` or `upload`, if the headers that led to these settings
     /// are unknown.
     pub(crate) inferred_from: Option<Arc<ObjectMeta>>,
+    /// Whether the request is only imagined, so that its parameters are still open (see `access/forecast.rs`).
+    pub(crate) is_forecast: bool,
 }
 
 /// Says where a request carries the values for a policy's conditions, such as new tags.

@@ -15,11 +15,17 @@
 
 mod assets;
 mod attempts;
+mod backup;
 mod content;
+mod edit;
+mod effects;
 mod forward;
 mod json;
 mod limits;
 mod links;
+mod manual;
+mod reach;
+mod rights;
 mod routes;
 mod session;
 mod sign_in;

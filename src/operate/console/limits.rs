@@ -9,6 +9,12 @@ pub(crate) const SHARE_SECONDS_MAX: u64 = 7 * 24 * 3_600;
 /// The console's own requests. The largest holds a key of 1,024 control characters in JSON.
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 16 << 10;
 
+/// Calls of lifecycle previews that one gateway answers at a time. Each holds up to 4 MiB of rules, and reads for 2 s.
+pub(crate) const PREVIEWS_MAX: usize = 16;
+
+/// Most rights in one question. A page asks for about 40, and each can cost one lookup.
+pub(crate) const NEEDS_MAX: usize = 100;
+
 /// Failed sign-ins of one address before its first wait. Each further failure doubles the wait, from one second.
 pub(crate) const FREE_FAILURES: u32 = 5;
 pub(crate) const FAILURE_WAIT_MAX: Duration = Duration::from_secs(60);
@@ -21,6 +27,9 @@ pub(crate) const ADDRESSES_MAX: usize = 10_000;
 /// about 40 MiB for one download.
 pub(crate) const ZIP_ENTRIES_MAX: usize = 100_000;
 pub(crate) const ZIP_NAME_BYTES_MAX: usize = 8 << 20;
+/// The items of a selection, and the document that names them. A selected folder is one item.
+pub(crate) const ZIP_SELECTED_MAX: usize = 10_000;
+pub(crate) const ZIP_SELECTION_BYTES_MAX: usize = 4 << 20;
 /// ZIP downloads of one gateway at a time. One account gets half, so that it cannot keep the others waiting.
 pub(crate) const ZIPS_MAX: usize = 6;
 /// A request of a ZIP download is repeated for this long after a 503, which a rate limit or an election causes.

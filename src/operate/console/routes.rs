@@ -21,27 +21,42 @@ use tower::ServiceExt as _;
 
 use crate::attempts::Attempts;
 use crate::json::{Answer, Failure};
-use crate::{assets, content, forward, links, session, sign_in, zip};
+use crate::{assets, backup, content, edit, effects, forward, links, manual, reach, rights, session, sign_in, zip};
 
 fn router() -> Router {
     Router::new()
         .route("/", get(assets::serve))
         .route("/oidc-callback", get(assets::serve))
         .route("/web/{*file}", get(assets::serve))
+        .route("/api/zip/form", get(zip::form_holder))
         .route("/share/{name}", get(links::open_shared))
+        .route("/api/manual", get(manual::list_pages))
+        .route("/api/manual/{page}", get(manual::serve))
         .route("/api/sign-in", get(sign_in::list_methods).post(sign_in::sign_in))
         .route("/api/sign-in/oidc", post(sign_in::begin_oidc))
         // These need the cookie and the proof, except for signing out.
         .route("/api/session", get(session::show).delete(session::sign_out))
+        .route("/api/rights", post(rights::forecast))
+        .route("/api/buckets", get(rights::list_buckets))
         .route("/api/s3", any(forward::to_s3))
+        .route("/api/oss", any(forward::to_oss))
+        .route("/api/effects/lifecycle", post(effects::lifecycle::preview))
+        .route("/api/effects/public", get(effects::public::try_anonymously))
+        .route("/api/effects/website", get(effects::website::show))
         .route("/api/iam", post(forward::to_iam))
         .route("/api/admin/{*operation}", any(forward::to_admin))
+        .route("/api/edit", post(edit::edit))
+        .route("/api/reach", post(reach::find))
         .route("/api/links/share", post(links::share))
         .route("/api/links/object", post(links::to_object))
         .route("/api/links/folder", post(zip::link))
+        .route("/api/links/selection", post(zip::link_to_selection))
+        .route("/api/links/backup", post(backup::link))
         // These need the cookie and the ticket of a link.
+        .route("/api/backup", get(backup::download))
         .route("/api/object", get(links::open_object))
         .route("/api/zip", get(zip::download))
+        .route("/api/zip/selection", post(zip::download_selection))
         // Bookmarks that were made for MinIO's console.
         .route("/login", get(assets::serve))
         .route("/browser", get(assets::serve))
@@ -70,6 +85,7 @@ pub(crate) struct Shared {
     pub(crate) admin: AdminRouter,
     pub(crate) settings: S3Settings,
     pub(crate) attempts: Attempts,
+    pub(crate) previews: effects::lifecycle::Previews,
     pub(crate) zips: zip::OpenFolders,
 }
 
@@ -106,7 +122,8 @@ impl Call {
 impl Console {
     pub fn new(gateway: Gateway, admin: AdminRouter, settings: S3Settings) -> Self {
         let (attempts, zips) = (Attempts::default(), zip::OpenFolders::default());
-        Self { router: router(), shared: Arc::new(Shared { gateway, admin, settings, attempts, zips }) }
+        let previews = effects::lifecycle::Previews::default();
+        Self { router: router(), shared: Arc::new(Shared { gateway, admin, settings, attempts, previews, zips }) }
     }
 }
 

@@ -106,6 +106,7 @@ impl Session {
             "account_name": identity.account_name(),
             "account_id": identity.principal().account().map(|(_, number)| number.to_string()),
             "access_key": identity.key().map(|key| &key.id),
+            "key_expires": identity.key_expires().map(|end| end.to_string()),
             "namespace": identity.namespace().as_str(),
             "mark": identity.admin_mark().map(RoleMark::from),
             "expires": self.token().expires.to_string(),
@@ -113,6 +114,7 @@ impl Session {
             "public_url": settings.console.public_url.as_ref().map(|url| format!("{}://{}", url.scheme, url.host)),
             "s3_port": settings.listen.port(),
             "s3_has_tls": !settings.certificates.is_empty(),
+            "version": env!("CARGO_PKG_VERSION"),
         })
     }
 }

@@ -3,7 +3,7 @@
 use cairn_iam::store::Transaction;
 use cairn_iam::{CodeFlow, ConsoleClient, OpenIdConfiguration, form_of};
 use cairn_model::identity::documents::DIRECTORY_KIND;
-use cairn_model::identity::{FirstCaller, Source, Token};
+use cairn_model::identity::{FirstCaller, Source, Token, UsedService};
 use cairn_s3::auth::SecretKey;
 use http::StatusCode;
 use serde::Deserialize;
@@ -103,7 +103,7 @@ async fn as_attempt<T>(call: &Call, step: impl Future<Output = Result<T, Failure
 
 async fn verify(call: &Call, credentials: Credentials) -> Result<Session, Failure> {
     let (own, role) = match credentials {
-        Credentials::Key { name, secret, role } => (verify_key(call, &name, &SecretKey::new(secret)).await?, role),
+        Credentials::Key { name, secret, role } => (verify_key(call, name.trim(), &secret).await?, role),
         Credentials::Ldap { name, secret, role } => {
             let form = [("Action", "AssumeRoleWithLDAPIdentity"), ("LDAPUsername", &name), ("LDAPPassword", &secret)];
             (ask_sts(call, None, &form).await?, role)
@@ -116,12 +116,19 @@ async fn verify(call: &Call, credentials: Credentials) -> Result<Session, Failur
     }
 }
 
-async fn verify_key(call: &Call, access_key: &str, secret: &SecretKey) -> Result<Session, Failure> {
+async fn verify_key(call: &Call, access_key: &str, secret: &str) -> Result<Session, Failure> {
+    // Pasting often adds a space. The exact text counts too, because a secret from MinIO can end with one.
+    let meant = [secret, secret.trim()].map(|text| SecretKey::new(text.to_owned()));
     let identity = match call.model().identities().find_usable(access_key, None).await {
-        Ok(identity) if identity.secret().equals(secret) => identity,
+        Ok(identity) if meant.iter().any(|secret| identity.secret().equals(secret)) => identity,
         Err(error) if error.code.status().is_server_error() => return Err(error.into()),
-        _ => return Err(Failure::denied("The access key or the secret key is wrong, or the key is disabled.")),
+        _ => {
+            return Err(Failure::denied(
+                "The access key or the secret key is wrong, or the key is disabled or has expired.",
+            ));
+        }
     };
+    call.model().identities().note_use(&identity, UsedService::SignIn);
     let (key, (account, _)) = identity.key().zip(identity.principal().account()).expect("a stored key has an account");
     let issued = call.model().context().clock.wall();
     let token = Token { account: account.clone(), source: Source::Key(key.clone()), issued, ..Token::default() };

@@ -322,6 +322,7 @@ impl AuthorisedBucket<BeforeServing> {
             RightTarget::Upload(key, Some(upload)) => self.upload_state(key, *upload).await,
             RightTarget::Bucket
             | RightTarget::Listing(_)
+            | RightTarget::SomeKey(_)
             | RightTarget::NewObject(_)
             | RightTarget::Upload(_, None) => Ok(TargetState::Absent),
         }

@@ -5,6 +5,7 @@ mod conditions;
 mod decisions;
 mod documents;
 mod examples;
+mod forecasts;
 mod naive;
 mod oss;
 mod properties;

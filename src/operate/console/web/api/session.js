@@ -8,6 +8,7 @@ import { asJson, isError, send } from "./http.js";
  * @property {string} account_name
  * @property {string} account_id
  * @property {string | null} access_key
+ * @property {string | null} key_expires of the key that has signed in, also with a role
  * @property {string} namespace
  * @property {"admin" | "viewer" | null} mark
  * @property {string} expires
@@ -15,6 +16,7 @@ import { asJson, isError, send } from "./http.js";
  * @property {string | null} public_url
  * @property {number} s3_port
  * @property {boolean} s3_has_tls
+ * @property {string} version the server's, such as "0.3.0"
  */
 /** @typedef {{proof: string, session: Session}} SignIn */
 
