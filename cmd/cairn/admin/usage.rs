@@ -146,7 +146,7 @@ fn table_row(line: HourlyUsage) -> [String; TITLES.len()] {
 }
 
 /// Formats bytes like the sizes of disks, but also in the small units that an hour's traffic needs.
-fn size_text(bytes: u64) -> String {
+pub(super) fn size_text(bytes: u64) -> String {
     match bytes {
         0..KIB => format!("{bytes} B"),
         KIB..MIB => format!("{:.1} KiB", bytes as f64 / KIB as f64),

@@ -39,6 +39,8 @@ impl Serve for HeadBucket {
                 ("x-cairn-objects", found.objects),
                 ("x-cairn-versions", found.versions),
                 ("x-cairn-bytes", found.bytes.values().sum()),
+                ("x-cairn-uploads", found.uploads),
+                ("x-cairn-part-bytes", found.part_bytes),
             ]);
         }
         let region = bucket.configuration().region.clone();

@@ -18,7 +18,7 @@ use cairn_types::{BucketName, ShardId};
 pub use self::archive::{ArchiveError, UsagePage, read_usage};
 pub use self::job::UsageJob;
 pub use self::meter::{Meter, Tally};
-pub use self::storage::{StoragePage, bucket_usage, read_storage};
+pub use self::storage::{MeasuredBucket, MeasuredPage, StoragePage, bucket_usage, measure_buckets, read_storage};
 use crate::limits::CATALOG_WAIT_MAX;
 
 /// Returns the name of a bucket in lines of usage.

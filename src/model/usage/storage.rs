@@ -1,9 +1,11 @@
 //! Reads the catalog's counters of all buckets, page by page.
 
+use std::sync::Arc;
+
 use cairn_catalog::limits::USAGE_LINES_PER_PAGE;
 use cairn_catalog::query::{BucketUsage, FindAccount, ListAccounts, ListBuckets, ListedBucket, NamedAccount};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AliasKind, Usage, UsageLine, UsageSubject};
+use cairn_catalog::rows::{AliasKind, BucketRow, Usage, UsageLine, UsageSubject};
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::BucketId;
@@ -20,13 +22,36 @@ pub struct StoragePage {
     pub next: Option<String>,
 }
 
-/// Returns the present storage of the buckets of all accounts, or `only` of one. `after` is empty for the first page.
+pub struct MeasuredBucket {
+    pub owner: Arc<NamedAccount>,
+    pub row: BucketRow,
+    pub usage: Usage,
+}
+
+pub struct MeasuredPage {
+    pub buckets: Vec<MeasuredBucket>,
+    /// As in [`StoragePage`].
+    pub next: Option<String>,
+}
+
+/// Returns a page of [`measure_buckets`] as lines of usage.
 #[boxed]
 pub async fn read_storage(
     client: &MetadataClient,
     only: Option<NamedAccount>,
     after: &str,
 ) -> Result<StoragePage, MetadataError> {
+    let MeasuredPage { buckets, next } = measure_buckets(client, only, after).await?;
+    Ok(StoragePage { lines: buckets.into_iter().map(line_of).collect(), next })
+}
+
+/// Returns the present storage of the buckets of all accounts, or `only` of one. `after` is empty for the first page.
+#[boxed]
+pub async fn measure_buckets(
+    client: &MetadataClient,
+    only: Option<NamedAccount>,
+    after: &str,
+) -> Result<MeasuredPage, MetadataError> {
     let (after_bucket, name) = after.split_once('/').unwrap_or_default();
     let (accounts, last) = match only {
         Some(account) => (vec![account], None),
@@ -39,23 +64,23 @@ pub async fn read_storage(
         }
         None => (Vec::from_iter(find_account(client, name).await?), Some(name.to_owned())),
     };
-    let mut lines = Vec::new();
-    for account in &accounts {
+    let mut buckets = Vec::new();
+    for account in accounts.into_iter().map(Arc::new) {
         let list = ListBuckets {
             namespace: account.row.namespace.clone(),
             owner: Some(account.id.clone()),
             after: after_bucket.to_owned(),
-            max: USAGE_LINES_PER_PAGE.saturating_sub(lines.len()).max(1) as u32,
+            max: USAGE_LINES_PER_PAGE.saturating_sub(buckets.len()).max(1) as u32,
             ..ListBuckets::default()
         };
         let page = client.query(Route::ROOT, list, deadline(client)).await?;
-        let each = stream::iter(page.entries).map(|bucket| line_of(client, account, bucket));
-        lines.extend(each.buffered(STORAGE_QUERIES_IN_FLIGHT).try_collect::<Vec<_>>().await?);
+        let each = stream::iter(page.entries).map(|bucket| measure(client, Arc::clone(&account), bucket));
+        buckets.extend(each.buffered(STORAGE_QUERIES_IN_FLIGHT).try_collect::<Vec<_>>().await?);
         if let Some(bucket) = page.next {
-            return Ok(StoragePage { lines, next: Some(format!("{bucket}/{}", account.row.name)) });
+            return Ok(MeasuredPage { buckets, next: Some(format!("{bucket}/{}", account.row.name)) });
         }
     }
-    Ok(StoragePage { lines, next: last.map(|name| format!("/{name}")) })
+    Ok(MeasuredPage { buckets, next: last.map(|name| format!("/{name}")) })
 }
 
 /// Adds up the counters of a bucket over its shards.
@@ -89,20 +114,22 @@ async fn find_account(client: &MetadataClient, name: &str) -> Result<Option<Name
     }
 }
 
-async fn line_of(
+async fn measure(
     client: &MetadataClient,
-    owner: &NamedAccount,
+    owner: Arc<NamedAccount>,
     listed: ListedBucket,
-) -> Result<UsageLine, MetadataError> {
-    let total = bucket_usage(client, listed.bucket, deadline(client)).await?;
-    Ok(UsageLine {
-        subject: UsageSubject {
-            account: owner.id.clone(),
-            bucket: bucket_label(&listed.row.namespace, &listed.row.name),
-        },
+) -> Result<MeasuredBucket, MetadataError> {
+    let usage = bucket_usage(client, listed.bucket, deadline(client)).await?;
+    Ok(MeasuredBucket { owner, row: listed.row, usage })
+}
+
+fn line_of(bucket: MeasuredBucket) -> UsageLine {
+    let MeasuredBucket { owner, row, usage } = bucket;
+    UsageLine {
+        subject: UsageSubject { account: owner.id.clone(), bucket: bucket_label(&row.namespace, &row.name) },
         account_id: owner.row.account,
         account_name: owner.row.name.clone(),
-        storage: Some(total),
+        storage: Some(usage),
         ..UsageLine::default()
-    })
+    }
 }

@@ -18,6 +18,7 @@
 //! (`cairn-regions`).
 
 pub mod account;
+pub mod bucket;
 pub mod class;
 pub mod clock;
 mod credentials_file;
@@ -29,6 +30,7 @@ mod identities;
 pub mod identity_import;
 pub mod key;
 pub mod key_import;
+pub mod key_survey;
 pub mod kms;
 pub mod kms_service;
 pub mod ldap;
