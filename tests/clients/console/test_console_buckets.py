@@ -10,12 +10,12 @@ from harness.accounts import new_account, random_name
 from harness.console import AWKWARD_TEXTS
 from harness.identity import allow, code_of, policy
 
-LISTING = re.compile(r"api/s3\?max-buckets")
+LISTING = re.compile(r"api/buckets")
 FIGURES = re.compile(r"api/s3\?bucket=")
 
 
 def row(console, bucket):
-    return console.page.get_by_role("row").filter(has=console.page.get_by_role("link", name=bucket, exact=True))
+    return console.page.get_by_role("row").filter(has=console.page.get_by_text(bucket, exact=True))
 
 
 def expect_figures(console, bucket, *figures):
@@ -84,6 +84,8 @@ def test_denied_figures_are_unknown_and_denied_versioning_is_reported(store, ten
     user = tenant.user("ann", allow(["s3:ListAllMyBuckets", "s3:CreateBucket", "s3:GetBucketAcl"]))
     console, name = visit(store, who=user), random_name("new")
     expect_figures(console, tenant.bucket, "unknown", "unknown", "unknown")
+    expect(row(console, tenant.bucket)).to_contain_text("No access")
+    expect(row(console, tenant.bucket).get_by_role("link")).to_have_count(0)
     console.click("Create bucket")
     console.field("Name").fill(name)
     console.field("Versioning").check()
@@ -92,12 +94,13 @@ def test_denied_figures_are_unknown_and_denied_versioning_is_reported(store, ten
     assert "Status" not in tenant.s3.get_bucket_versioning(Bucket=name)
 
 
-def test_a_denied_list_looks_like_an_offer_to_open_a_prefix(store, tenant, visit):
-    console = visit(store, who=tenant.user("ann", allow("s3:GetObject", tenant.objects)))
-    console.sees("You may not list the buckets")
+def test_a_user_without_buckets_can_open_a_prefix_by_name(store, tenant, visit):
+    console = visit(store, who=tenant.user("ann"))
+    console.sees("No bucket is open to you")
     console.examine("buckets-denied")
+    console.click("Open by name")
     console.field("Bucket").fill(f"s3://{tenant.bucket}/reports/")
-    console.click("Open")
+    console.submit("Open")
     expect(console.page).to_have_url(f"{console.url}#/objects?bucket={tenant.bucket}&prefix=reports/")
     for text in AWKWARD_TEXTS:
         console.open("buckets")
@@ -110,17 +113,16 @@ def test_a_denied_list_looks_like_an_offer_to_open_a_prefix(store, tenant, visit
 
 
 def list_without_end(route):
-    first = int(query_of(route.request.url).get("continuation-token", 0))
-    buckets = "".join(f"<Bucket><Name>many-{number:05}</Name></Bucket>" for number in range(first, first + 1000))
-    route.fulfill(body=f"<R><Buckets>{buckets}</Buckets><ContinuationToken>{first + 1000}</ContinuationToken></R>")
+    buckets = [{"name": f"many-{number:05}", "use": "list", "prefixes": []} for number in range(10_000)]
+    route.fulfill(json={"buckets": buckets, "is_complete": False, "has_all": True})
 
 
-def test_a_long_list_can_be_filtered_and_loads_figures_only_for_visible_rows(store, visit):
-    console, asked = visit(store, "nowhere"), set()
+def test_a_long_list_can_be_filtered_and_loads_figures_only_for_visible_rows(store, tenant, visit):
+    console, asked = visit(store, "nowhere", who=tenant.account), set()
     console.page.route(LISTING, list_without_end)
     console.page.on("request", lambda request: asked.add(query_of(request.url).get("bucket")))
     console.open("buckets")
-    console.sees("These are the first 10,000 buckets")
+    console.sees("The list covers the first 10,000 buckets")
     expect_figures(console, "many-00000", "unknown", "unknown", "unknown")
     for text in AWKWARD_TEXTS:
         console.field("Filter buckets").fill(text)

@@ -7,7 +7,7 @@ import { check } from "../../ui/form.js";
 import { notice, toast } from "../../ui/notice.js";
 import { controlOf, nameField } from "./parts.js";
 import { showSecret } from "./secret.js";
-import { POLICY_TEMPLATES, templateFields } from "./templates.js";
+import { bucketsOf, POLICY_TEMPLATES, templateFields } from "./templates.js";
 
 /** @import {Holder, Identities, KeyPair} from "./identities.js" */
 /**
@@ -29,8 +29,15 @@ export async function createUser(identities) {
   const done = {};
   const [name, rights] = [nameField(), templateFields("Access", identities, TEMPLATES)];
   const state = h("div", { role: "status", tabindex: -1 });
+  let doubted = "";
   const action = async (/** @type {import("../../ui/form.js").Values} */ values) => {
-    const { name: purpose, text } = await rights.build();
+    const { name: purpose, bucket, text } = await rights.build();
+    if (bucket && bucket !== doubted && !done.policy && (await isMissing(identities, bucket))) {
+      doubted = bucket;
+      throw new Error(
+        `This account has no bucket “${bucket}”. Check the name, or choose “Create user” again if the bucket comes later.`,
+      );
+    }
     done.user ??= await addUser(identities, values.name.trim(), done);
     try {
       done.hasRights = false;
@@ -58,6 +65,15 @@ export async function createUser(identities) {
   if (!isDone || !done.user) return;
   if (done.pair) showSecret(done.pair, { kind: "user", name: done.user.name });
   else toast(`Created ${done.user.name}.`);
+}
+
+/**
+ * Returns false if the visitor cannot find out.
+ * @type {(identities: Identities, bucket: string) => Promise<boolean>}
+ */
+async function isMissing(identities, bucket) {
+  const known = await bucketsOf(identities).catch(() => null);
+  return Boolean(known?.isComplete && !known.names.includes(bucket));
 }
 
 /**

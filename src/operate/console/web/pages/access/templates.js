@@ -1,10 +1,11 @@
 // Templates of policies and trust policies, and the fields that fill one in.
 
-import { s3Xml } from "../../api/services.js";
-import { h } from "../../lib/dom.js";
+import { bucketList } from "../../api/rights.js";
+import { session } from "../../api/session.js";
+import { fill, h } from "../../lib/dom.js";
 import { asFolder, bucketArn, CHANGE, keysUnder, PRIVATE_ACL, UPLOAD } from "../../lib/policy.js";
-import { all, text } from "../../lib/xml.js";
 import { edited, input, select } from "../../ui/form.js";
+import { measureBuckets } from "../buckets/all-accounts.js";
 import { policyText } from "./documents.js";
 import { controlOf, suggesting } from "./parts.js";
 
@@ -12,34 +13,75 @@ import { controlOf, suggesting } from "./parts.js";
 /**
  * @typedef {object} Template
  * @property {string} title
+ * @property {string} [hint] says what the title leaves out
  * @property {string[]} asks the names of its fields
  * @property {(values: Record<string, string>, identities: Identities) => object[] | Promise<object[]>} statements
  */
 
 const LOCATE = ["s3:GetBucketLocation", "s3:GetBucketVersioning"];
+/** Tells whether the bucket is public, and how it locks and encrypts objects. */
+const DESCRIBE = [
+  "s3:GetBucketPolicyStatus",
+  "s3:GetBucketAcl",
+  "s3:GetBucketPublicAccessBlock",
+  "s3:GetBucketObjectLockConfiguration",
+  "s3:GetEncryptionConfiguration",
+];
 const LIST = ["s3:ListBucket", "s3:ListBucketVersions"];
-const READ = ["s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectTagging", "s3:GetObjectVersionTagging"];
-const WRITE = [...READ, ...CHANGE];
-const KEYS = ["iam:ListAccessKeys", "iam:CreateAccessKey", "iam:UpdateAccessKey", "iam:DeleteAccessKey"];
+const READ = [
+  "s3:GetObject",
+  "s3:GetObjectVersion",
+  "s3:GetObjectTagging",
+  "s3:GetObjectVersionTagging",
+  "s3:GetObjectRetention",
+  "s3:GetObjectLegalHold",
+];
+/** A writer lacks s3:DeleteObjectVersion, so that versions protect against a stolen key. */
+const WRITE = [
+  ...READ,
+  ...CHANGE,
+  "s3:GetObjectAcl",
+  "s3:PutObjectVersionTagging",
+  "s3:DeleteObjectTagging",
+  "s3:DeleteObjectVersionTagging",
+  "s3:RestoreObject",
+];
+const KEYS = [
+  "iam:ListAccessKeys",
+  "iam:CreateAccessKey",
+  "iam:UpdateAccessKey",
+  "iam:DeleteAccessKey",
+  "iam:GetAccessKeyLastUsed",
+];
+const READER = { listing: LIST, ofObjects: READ, hint: "Lists, downloads and shares." };
+const WRITER = {
+  listing: [...LIST, "s3:ListBucketMultipartUploads"],
+  ofObjects: WRITE,
+  hint: "Reads, uploads, moves, tags and deletes. Cannot delete old versions, or change settings.",
+};
 
 /** @type {Record<string, Template>} */
 export const POLICY_TEMPLATES = {
-  read: ofBucket("Read one bucket", { ofBucket: LIST, ofObjects: READ }),
-  write: ofBucket("Read and write one bucket", {
-    ofBucket: [...LIST, "s3:ListBucketMultipartUploads"],
-    ofObjects: WRITE,
+  read: withOwnKeys(ofBucket("Read one bucket", READER)),
+  write: withOwnKeys(ofBucket("Read and write one bucket", WRITER)),
+  manage: withOwnKeys({
+    title: "Manage one bucket and its settings",
+    hint: "Does everything in the bucket: also makes it public, sets its rules, and deletes versions or the bucket.",
+    asks: ["bucket"],
+    statements: ({ bucket }) => [allow("Bucket", ["s3:*"], [bucketArn(bucket), `${bucketArn(bucket)}/*`])],
   }),
-  "read-folder": ofFolder("Read one prefix", READ),
-  "write-folder": ofFolder("Read and write one prefix", WRITE),
-  upload: ofBucket("Only upload to one bucket", { ofBucket: [], ofObjects: UPLOAD }),
-  "own-keys": {
-    title: "Manage own access keys",
-    asks: [],
-    async statements(_, identities) {
-      const users = `arn:aws:iam::${await identities.accountId()}:user`;
-      return [allow("OwnKeys", KEYS, [`${users}/\${aws:username}`, `${users}/*/\${aws:username}`])];
-    },
-  },
+  "read-folder": withOwnKeys(ofFolder("Read one prefix", READER)),
+  "write-folder": withOwnKeys(ofFolder("Read and write one prefix", WRITER)),
+  upload: withOwnKeys({
+    title: "Only upload to one bucket",
+    hint: "Cannot list, download or delete, but can replace an object.",
+    asks: ["bucket"],
+    statements: ({ bucket }) => [
+      allow("Bucket", LOCATE, bucketArn(bucket)),
+      ...onObjects(UPLOAD, `${bucketArn(bucket)}/*`),
+    ],
+  }),
+  "own-keys": withOwnKeys({ title: "Manage own access keys", asks: [], statements: () => [] }),
 };
 
 /** @type {Record<string, Template>} */
@@ -78,7 +120,9 @@ export function templateFields(label, identities, templates) {
     Object.values(templates).some(({ asks }) => asks.includes(controlOf(field).name)),
   );
   const chosen = () => controlOf(choice).value;
+  const hint = h("p", { class: "hint", role: "status" });
   const onchange = () => {
+    fill(hint, templates[chosen()].hint);
     for (const field of fields) field.hidden = !templates[chosen()].asks.includes(controlOf(field).name);
   };
   const choice = select(
@@ -86,6 +130,7 @@ export function templateFields(label, identities, templates) {
     { name: "template", onchange },
     Object.entries(templates).map(([name, { title }]) => [name, title]),
   );
+  choice.append(hint);
   onchange();
   /** Returns the document, which is empty without statements, and a name for it. */
   const build = async () => {
@@ -98,15 +143,28 @@ export function templateFields(label, identities, templates) {
     );
     const statements = await templates[chosen()].statements(values, identities);
     const name = values.bucket ? `${chosen()}-${values.bucket}` : chosen();
-    return { name, text: statements.length > 0 ? policyText(statements) : "" };
+    return { name, bucket: values.bucket, text: statements.length > 0 ? policyText(statements) : "" };
   };
   return { element: h("fieldset", { class: "fields" }, choice, fields), build };
 }
 
+/**
+ * Returns the names of the account's buckets, as far as the visitor can see them.
+ * @param {Identities} identities
+ */
+export async function bucketsOf({ account }) {
+  const own = account ? null : await bucketList();
+  if (own && (own.has_all || !session().mark)) {
+    const names = own.buckets.filter(({ created }) => created).map(({ name }) => name);
+    return { names, isComplete: own.has_all && own.is_complete };
+  }
+  const { buckets, isComplete } = await measureBuckets({ account: account || session().account_id });
+  return { names: buckets.map(({ name }) => name.replace(/^.*:/, "")), isComplete };
+}
+
 /** @param {Identities} identities */
 function fieldsOf(identities) {
-  const buckets = async () =>
-    identities.account ? [] : all(await s3Xml("GET", {}), "Buckets/Bucket").map((bucket) => text(bucket, "Name"));
+  const buckets = async () => (await bucketsOf(identities)).names;
   const users = async () => (await identities.list("user")).map((user) => user.name);
   return [
     suggesting(input("Bucket", { name: "bucket" }), buckets),
@@ -118,29 +176,47 @@ function fieldsOf(identities) {
   ];
 }
 
-/** @type {(title: string, actions: {ofBucket: string[], ofObjects: string[]}) => Template} */
-function ofBucket(title, actions) {
+/**
+ * Lets the user also manage the user's own access keys, under any path.
+ * @type {(template: Template) => Template}
+ */
+function withOwnKeys(template) {
+  return {
+    ...template,
+    hint: template.hint && `${template.hint} Users also manage their own access keys.`,
+    async statements(values, identities) {
+      const own = await template.statements(values, identities);
+      const users = `arn:aws:iam::${await identities.accountId()}:user`;
+      return [...own, allow("OwnKeys", KEYS, [`${users}/\${aws:username}`, `${users}/*/\${aws:username}`])];
+    },
+  };
+}
+
+/** @type {(title: string, rights: typeof READER) => Template} */
+function ofBucket(title, { listing, ofObjects, hint }) {
   return {
     title,
+    hint,
     asks: ["bucket"],
     statements: ({ bucket }) => [
-      allow("Bucket", [...LOCATE, ...actions.ofBucket], bucketArn(bucket)),
-      ...onObjects(actions.ofObjects, `${bucketArn(bucket)}/*`),
+      allow("Bucket", [...LOCATE, ...DESCRIBE, ...listing], bucketArn(bucket)),
+      ...onObjects(ofObjects, `${bucketArn(bucket)}/*`),
     ],
   };
 }
 
-/** @type {(title: string, actions: string[]) => Template} */
-function ofFolder(title, actions) {
+/** @type {(title: string, rights: typeof READER) => Template} */
+function ofFolder(title, { listing, ofObjects, hint }) {
   return {
     title,
+    hint,
     asks: ["bucket", "prefix"],
     statements({ bucket, prefix }) {
       const keys = keysUnder(asFolder(prefix));
       return [
-        allow("Bucket", LOCATE, bucketArn(bucket)),
-        { ...allow("List", LIST, bucketArn(bucket)), Condition: { StringLike: { "s3:prefix": keys } } },
-        ...onObjects(actions, `${bucketArn(bucket)}/${keys}`),
+        allow("Bucket", [...LOCATE, ...DESCRIBE], bucketArn(bucket)),
+        { ...allow("List", listing, bucketArn(bucket)), Condition: { StringLike: { "s3:prefix": keys } } },
+        ...onObjects(ofObjects, `${bucketArn(bucket)}/${keys}`),
       ];
     },
   };

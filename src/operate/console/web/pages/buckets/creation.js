@@ -1,5 +1,6 @@
 // Creates a bucket.
 
+import { forgetRights } from "../../api/rights.js";
 import { s3, s3Xml } from "../../api/services.js";
 import { LOCK_IS_FINAL, NAME_PATTERN, NAME_RULE } from "../../lib/bucket.js";
 import { go } from "../../lib/route.js";
@@ -35,6 +36,7 @@ export async function createBucket() {
     }),
   );
   if (!isCreated) return;
+  forgetRights();
   go("objects", { bucket });
   if (versioningError) showDialog({ title: "The bucket was created without versioning" }, problem(versioningError));
   else toast(`The bucket “${bucket}” was created.`);

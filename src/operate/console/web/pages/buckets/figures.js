@@ -81,11 +81,21 @@ export class Figures {
  * @param {XMLHttpRequest} [usage]
  */
 function show(cells, exposure, usage) {
-  const [objects, versions, bytes] = ["objects", "versions", "bytes"].map((name) => {
+  const [objects, versions, bytes, partBytes] = ["objects", "versions", "bytes", "part-bytes"].map((name) => {
     const figure = usage?.getResponseHeader(`x-cairn-${name}`);
     return figure ? Number(figure) : null;
   });
   fill(cells.access, exposureMark(exposure));
   fill(cells.objects, count(objects)).title = count(versions, "version");
-  fill(cells.bytes, size(bytes)).title = count(bytes, "byte");
+  showSize(cells.bytes, bytes === null ? null : bytes + (partBytes ?? 0), partBytes);
+}
+
+/**
+ * Shows a size as the quota counts it, and the part of it that no listing shows.
+ * @type {(cell: HTMLElement, bytes: number | null, unfinishedBytes: number | null) => HTMLElement}
+ */
+export function showSize(cell, bytes, unfinishedBytes) {
+  cell.title = count(bytes, "byte");
+  const hint = unfinishedBytes ? h("div", { class: "hint" }, `${size(unfinishedBytes)} unfinished`) : null;
+  return fill(cell, size(bytes), hint);
 }

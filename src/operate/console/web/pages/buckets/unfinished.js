@@ -1,7 +1,7 @@
 // The tab "Unfinished uploads". Their parts take up space and quota, but no list of objects shows them.
 
 import { isError } from "../../api/http.js";
-import { ifAllowed } from "../../api/rights.js";
+import { ifAllowed, visibleBuckets } from "../../api/rights.js";
 import { s3, s3Xml } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { count, size, time } from "../../lib/format.js";
@@ -63,7 +63,12 @@ export function unfinishedPage(query) {
  */
 async function readPage(bucket, after, signal) {
   const query = { bucket, uploads: "", "encoding-type": "url", "max-uploads": PAGE_UPLOADS, ...after };
-  const page = await s3Xml("GET", query, { signal });
+  const page = await s3Xml("GET", query, { signal }).catch(async (error) => {
+    // A visitor who is confined to one folder sees the uploads of that folder.
+    const own = isError(error, 403) && (await visibleBuckets(signal)).find(({ name }) => name === bucket)?.prefixes;
+    if (!own || own.length !== 1) throw error;
+    return s3Xml("GET", { ...query, prefix: own[0] }, { signal });
+  });
   const listed = all(page, "Upload").map((upload) => ({
     place: { bucket, key: decodeURIComponent(text(upload, "Key")), uploadId: text(upload, "UploadId") },
     begun: text(upload, "Initiated"),
