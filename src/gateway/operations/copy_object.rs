@@ -24,6 +24,7 @@ use crate::access::{
 use crate::limits::VERSION_TRIES_MAX;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::copy_source::{find_source, refuse_too_large};
+use crate::steps::edit::ObjectEdit;
 use crate::steps::encryption::{new_encryption, seal_for_object, unlocked};
 use crate::steps::facts::{object_checksum, parts_count};
 use crate::steps::kept_settings::keep_settings;
@@ -51,11 +52,14 @@ impl Serve for CopyObject {
     }
 
     async fn serve(
-        self,
+        mut self,
         exchange: &Exchange,
         bucket: &mut AuthorisedBucket,
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
+        if ObjectEdit::of(exchange).is_some() {
+            self.onto_itself = SelfCopy::Updates;
+        }
         let exchange_copy = exchange.clone();
         let bucket = bucket.clone();
         answer_slowly(exchange, async move { copy_object(&exchange_copy, bucket, &self).await }).await

@@ -10,6 +10,7 @@ use super::Serve;
 use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange};
 use crate::steps::download::describe;
+use crate::steps::edit::describe_for_console;
 use crate::steps::encryption::{unlocked, unlocked_if_possible};
 use crate::steps::image::download_image;
 use crate::steps::read_event::report_read;
@@ -54,7 +55,9 @@ impl Serve for HeadObject {
                 }
             }
         }
-        let output = describe(bucket, read, &found).await?;
+        let mut output = describe(bucket, read, &found).await?;
+        let versioning = || bucket.view().versioning_of(&[&read.key]);
+        describe_for_console(exchange, found.named().version(), versioning, &mut output.head.headers);
         report_read(
             exchange,
             bucket.configuration(),

@@ -12,6 +12,7 @@ use cairn_types::record::Record;
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, Permission, StorageClass};
 
 use super::acl::{ResolvedAcl, acl_error, acl_headers, acl_of_private_replica};
+use super::edit::{ObjectEdit, refusal};
 use super::new_object::{Protection, SentChecksum};
 use crate::access::{Admitted, AuthorisedBucket, Right, storage_headers};
 use crate::request::Exchange;
@@ -35,6 +36,13 @@ pub(crate) async fn keep_settings(
     let keeps_open = is_open && found.version().replica.is_none() && !names_acl && access.ownership.has_acls();
     let writer = if keeps_open { access.owner.clone() } else { bucket.counted_writer(&exchange.writer()).clone() };
     kept.owner = ResolvedAcl::Nothing.object_owner(bucket.access(), &writer).clone();
+    if let Some(edit) = ObjectEdit::of(exchange) {
+        edit.complete(&mut copy, found.version(), exchange.gateway.context().clock.wall())?;
+        if access.ownership.has_acls() && kept.owner != stored.owner {
+            return Err(refusal("Another account owns this object. An edit would take the object away from it."));
+        }
+        kept.headers.website_redirect.take_if(|_| edit.changes_redirect());
+    }
     let acl = if names_acl { None } else { kept_acl(bucket.access(), &copy, found, &kept.owner)? };
     kept.acl = acl.as_ref().map(Acl::encode);
     let settings = &mut copy.settings;

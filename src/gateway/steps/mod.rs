@@ -9,6 +9,7 @@ pub(crate) mod callback;
 pub(crate) mod copy_source;
 pub(crate) mod delete;
 pub(crate) mod download;
+pub(crate) mod edit;
 pub(crate) mod encryption;
 pub(crate) mod facts;
 pub(crate) mod format;

@@ -13,9 +13,10 @@ use http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CON
 
 use crate::routes::Called;
 
-/// Scripts from `'self'` cannot be stored objects, because `content.rs` gives no object the type of a script.
+/// Scripts from `'self'` cannot be stored objects, because `content.rs` gives no object the type of a script. Nor can a
+/// frame from `'self'` be a stored page: it gives no object the type of a document, except that of PDF.
 const PAGE_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; \
-    connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+    connect-src 'self'; frame-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'; trusted-types 'none'";
 
 static FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/files.rs"));

@@ -36,7 +36,7 @@ const SHOWN_TYPES: &[&str] = &[
 const PASSED_HEADERS: &[&str] =
     &["accept-ranges", "connection", "content-length", "content-range", "etag", "last-modified", "retry-after"];
 /// The page reads these as `x-cairn-stored-NAME`, so that the browser does not obey them.
-const STORED_HEADERS: &[&str] =
+pub(crate) const STORED_HEADERS: &[&str] =
     &["cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,6 +45,8 @@ pub(crate) enum Intent {
     Save,
     /// Only a picture is shown. The browser undoes a stored `Content-Encoding`, as for a link to the S3 port.
     Share,
+    /// The bytes go to the browser's PDF viewer, whatever their stored type is. Only the page may put them in a frame.
+    Pdf,
 }
 
 /// Adds the headers that every answer of the port has. Only the page itself brings another policy.
@@ -73,6 +75,7 @@ pub(crate) fn disarm(response: Response<ResponseBody>, name: &str, intent: Inten
     let essence = sent.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next()).unwrap_or_default();
     let shown = SHOWN_TYPES.iter().find(|listed| listed.eq_ignore_ascii_case(essence.trim()));
     let (content_type, place) = match (shown, intent) {
+        (_, Intent::Pdf) => ("application/pdf", "inline"),
         // Under the sandbox, some browsers show a blank tab for a PDF or a video. A link's reader has no other way to it.
         (Some(listed), Intent::Share) if !listed.starts_with("image/") => (*listed, "attachment"),
         (Some(listed), Intent::Show | Intent::Share) => (*listed, "inline"),
@@ -81,5 +84,8 @@ pub(crate) fn disarm(response: Response<ResponseBody>, name: &str, intent: Inten
     let disposition = format!("{place}; filename*=UTF-8''{}", uri_encode(name.as_bytes()));
     head.headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     head.headers.insert(CONTENT_DISPOSITION, disposition.try_into().expect("the name is percent-encoded"));
+    if intent == Intent::Pdf {
+        head.headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox; frame-ancestors 'self'"));
+    }
     Response::from_parts(head, Body::new(body))
 }

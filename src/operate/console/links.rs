@@ -24,13 +24,16 @@ use crate::session::Session;
 use crate::target::Target;
 
 #[derive(Deserialize)]
-struct Asked {
+pub(crate) struct Asked {
     bucket: String,
     key: String,
     version_id: Option<String>,
     /// Whether the browser saves the object, even if it could show it.
     #[serde(default)]
     save: bool,
+    /// Whether the browser takes the object for a PDF, whatever its type is.
+    #[serde(default)]
+    pdf: bool,
     /// The life of a share link.
     #[serde(default)]
     seconds: u64,
@@ -39,7 +42,7 @@ struct Asked {
 }
 
 impl Asked {
-    fn pairs(&self) -> Vec<(&str, &str)> {
+    pub(crate) fn pairs(&self) -> Vec<(&str, &str)> {
         let version = self.version_id.as_deref().map(|id| ("versionId", id));
         [("bucket", self.bucket.as_str()), ("key", &self.key)].into_iter().chain(version).collect()
     }
@@ -50,6 +53,7 @@ pub(crate) async fn to_object(call: Called) -> Answer {
     // A page reuses the picture of a known URL despite `no-store`, so each link gets its own.
     let mut pairs = asked.pairs();
     pairs.push(("link", call.visit.request_id()));
+    pairs.extend(asked.pdf.then_some(("pdf", "")));
     let url = format!("api/object?{}{}", form_of(&pairs), if asked.save { "&save" } else { "" });
     Ok(answer(&json!({"url": session.with_ticket(&url)})))
 }
@@ -58,7 +62,11 @@ pub(crate) async fn open_object(call: Called) -> Answer {
     let (session, query) = Session::by_ticket(&call).await?;
     let mut target = Target::parse(query)?;
     target.take("link");
-    let intent = target.take("save").map_or(Intent::Show, |_| Intent::Save);
+    let intent = match (target.take("save"), target.take("pdf")) {
+        (Some(_), _) => Intent::Save,
+        (None, Some(_)) => Intent::Pdf,
+        (None, None) => Intent::Show,
+    };
     let read = request(&call, &call.head.method, &target.uri(), OF_A_READ)?;
     let response = call.visit.call(sign(&call, &session.signer(&call, "s3"), read)?).await;
     Ok(disarm(require_success(response).await?, target.file_name(), intent))
@@ -108,7 +116,7 @@ async fn pin_version(call: &Call, session: &Session, target: &mut Target) -> Res
     Ok(text("etag").ok_or_else(|| Failure::invalid("Only an object can be shared."))?.trim_matches('"').to_owned())
 }
 
-async fn head_object(call: &Call, session: &Session, target: &Target) -> Result<HeaderMap, Failure> {
+pub(crate) async fn head_object(call: &Call, session: &Session, target: &Target) -> Result<HeaderMap, Failure> {
     let head = sign(call, &session.signer(call, "s3"), request(call, &Method::HEAD, &target.uri(), &[])?)?;
     Ok(require_success(call.visit.call(head).await).await?.into_parts().0.headers)
 }
