@@ -1,11 +1,11 @@
 """The list of a folder: its order, its search, its states, and its length."""
 
 import re
-from urllib.parse import parse_qsl, urlsplit
 
 from playwright.sync_api import expect
 
 from harness.console import AWKWARD_TEXTS
+from harness.console_list import LISTING, NEXT_PAGE, fake_folder
 from harness.console_objects import (
     downloaded,
     enable_versioning,
@@ -21,7 +21,13 @@ from harness.oss_clients import oss_bucket
 from harness.tiers import fill_bucket, names_in
 
 SCROLL_TO_END = "document.querySelector('main').scrollTo(0, 1e9)"
-NEXT_PAGE = re.compile("continuation-token")
+
+
+def list_by_prefix(console, prefix):
+    console.click("Go to key")
+    console.field("Key").fill(shown(prefix))
+    console.field("List names that begin like this").check()
+    console.submit("Go")
 
 
 def test_a_folder_looks_right_empty_and_full(store, tenant, visit):
@@ -48,13 +54,20 @@ def test_folders_and_files_are_listed_in_key_order_and_found_by_prefix_or_key(st
     fill_bucket(s3, bucket, dict.fromkeys(keys, b"text"))
     console = visit(store, folder_view(bucket))
     in_order = ["Z", "a b+", "a.txt", "a/", "a0", "\uff5e/", "😀"]
-    expect(names(console)).to_have_text(in_order)
+
+    def folders_first(listed):
+        return sorted(listed, key=lambda name: not name.endswith("/"))
+
+    expect(names(console)).to_have_text(folders_first(in_order))
     console.click("a/")
     console.sees("3 items")
-    console.field("Search by prefix").fill("on")
-    console.page.keyboard.press("Enter")
+    list_by_prefix(console, "a/on")
     expect(names(console)).to_have_text(["one", "only"])
     expect(console.button("Delete folder")).to_have_count(0)
+    console.field("Search by name").press_sequentially("n\n")
+    expect(names(console)).to_have_text(["one", "only"])
+    expect(console.page).to_have_url(re.compile("search=n"))
+    expect(console.page.get_by_text("The list has only names")).to_have_count(0)
     console.page.keyboard.type("l\n")
     expect(names(console)).to_have_text(["only"])
     console.page.reload()
@@ -64,9 +77,9 @@ def test_folders_and_files_are_listed_in_key_order_and_found_by_prefix_or_key(st
         console.field("Key").fill(start)
         console.field("Show its place in the list").check()
         console.submit("Go")
-        expect(names(console)).to_have_text(in_order[in_order.index(start) :])
+        expect(names(console)).to_have_text(folders_first(in_order[in_order.index(start) :]))
     console.click(bucket)
-    expect(names(console)).to_have_text(in_order)
+    expect(names(console)).to_have_text(folders_first(in_order))
     assert downloaded(console, "Download a.txt") == ("a.txt", b"text")
 
 
@@ -74,9 +87,8 @@ def test_awkward_keys_are_searched_opened_and_deleted(store, s3, bucket, visit):
     fill_bucket(s3, bucket, {key: f"body {n}".encode() for n, key in enumerate(AWKWARD_TEXTS)})
     console = visit(store, folder_view(bucket))
     for n, key in enumerate(AWKWARD_TEXTS):
-        console.field("Search by prefix").fill(shown(key))
-        console.page.keyboard.press("Enter")
-        expect(names(console).first).to_have_text(shown(key).split("/")[-1])
+        list_by_prefix(console, key)
+        expect(names(console).last).to_have_text(shown(key).split("/")[-1])
         console.click("Go to key")
         console.field("Key").fill(shown(key))
         console.submit("Go")
@@ -151,7 +163,7 @@ def test_a_user_with_one_prefix_opens_it_without_any_error(store, tenant, visit)
 def test_a_list_that_a_proxy_has_refused_is_tried_again_on_request(store, s3, bucket, visit):
     store_many(s3, bucket, (f"{n:04}" for n in range(700)))
     console = visit(store)
-    for request in (re.compile("list-type"), NEXT_PAGE):
+    for request in (LISTING, NEXT_PAGE):
         console.page.route(request, lambda route: route.fulfill(status=400), times=1)
     console.open(folder_view(bucket))
     console.click("Try again")
@@ -164,10 +176,11 @@ def test_a_list_that_a_proxy_has_refused_is_tried_again_on_request(store, s3, bu
 
 def test_a_long_list_survives_an_outage_and_keeps_its_place_during_uploads(store, s3, bucket, visit):
     store_many(s3, bucket, (f"{n:04}" for n in range(700)))
-    console = visit(store, folder_view(bucket))
+    console = visit(store)
     page = console.page
-    console.sees("500 items so far")
     page.route(NEXT_PAGE, lambda route: route.abort())
+    console.open(folder_view(bucket))
+    console.sees("500 items so far")
     page.evaluate(SCROLL_TO_END)
     expect(page.get_by_role("alert")).to_contain_text("The gateway does not answer")
     page.unroute(NEXT_PAGE)
@@ -188,33 +201,23 @@ def test_a_long_list_survives_an_outage_and_keeps_its_place_during_uploads(store
     assert page.get_by_role("row").count() < 300
 
 
-def test_a_huge_folder_can_be_walked_through_and_back(store, bucket, visit, full_form):
-    """The listing is faked, with very long pages and an empty one after each."""
-    total = 1_000_000 if full_form else 125_000
-
-    def answer(route):
-        number = int(dict(parse_qsl(urlsplit(route.request.url).query)).get("continuation-token", 0))
-        keys = range(number // 2 * 25_000, (number + 1) // 2 * 25_000)
-        body = "".join(f"<CommonPrefixes><Prefix>{n:06}/</Prefix></CommonPrefixes>" for n in keys)
-        if keys.stop < total:
-            body += f"<IsTruncated>true</IsTruncated><NextContinuationToken>{number + 1}</NextContinuationToken>"
-        route.fulfill(body=f"<ListBucketResult>{body}</ListBucketResult>")
-
+def test_a_huge_folder_can_be_walked_through_and_back(store, bucket, visit):
     console = visit(store)
     page = console.page
-    page.route(re.compile("list-type"), answer)
+    fake_folder(page, [f"{n:06}" for n in range(110_000)], 25_000)
     console.open(folder_view(bucket))
-    console.link("000000/").focus()
-    for length in range(25_000, total + 1, 25_000):
-        page.keyboard.press("End")
-        console.sees(f"{min(length + 25_000, total):,} items")
-        expect(console.link(f"{length - 1:06}/")).to_be_in_viewport()
-    expect(console.link(f"{total - 1:06}/")).to_be_focused()
+    for length in range(25_000, 100_001, 25_000):
+        console.sees(f"These are the first {length:,} items")
+        expect(console.button("Stop")).to_be_hidden()
+        names(console).last.press("End")
+        expect(console.link(f"{length - 1:06}")).to_be_in_viewport()
+    expect(console.link("099999")).to_be_focused()
     assert page.get_by_role("row").count() < 300
-    assert page.evaluate("document.querySelector('main').scrollHeight") < 4_000_000
-    assert page.evaluate("document.querySelector('cairn-long-list').listing.entries.length") < 30_000
+    assert page.evaluate("document.querySelector('main').scrollHeight") < 4_100_000
     page.evaluate("document.querySelector('main').scrollBy(0, -30_000 * document.querySelector('.entry').offsetHeight)")
-    expect(console.link(f"{total - 30_005:06}/")).to_be_in_viewport()
-    console.link(f"{total - 30_005:06}/").press("Home")
-    expect(console.link("000000/")).to_be_focused()
-    expect(console.link("000000/")).to_be_in_viewport()
+    expect(console.link("069995")).to_be_in_viewport()
+    console.link("069995").press("Home")
+    expect(console.link("000000")).to_be_focused()
+    expect(console.link("000000")).to_be_in_viewport()
+    console.click("Show the next part")
+    expect(names(console).nth(1)).to_have_text("100000")

@@ -6,7 +6,6 @@
  * @property {XMLHttpRequestBodyInit} [body]
  * @property {AbortSignal} [signal]
  * @property {(sentBytes: number) => void} [onProgress]
- * @property {boolean} [isBinary] each character of `responseText` then has one byte in its low eight bits
  * @property {(bytes: Uint8Array) => unknown} [onBytes] gets the body of a successful answer, as it arrives
  * @property {number} [silenceSeconds] how long no byte may move before the request fails
  */
@@ -53,7 +52,7 @@ export function isTransient(error) {
  * @returns {Promise<XMLHttpRequest>}
  */
 export function send(method, url, options = {}) {
-  const { headers = {}, body, signal, onProgress, isBinary, silenceSeconds = SILENCE_SECONDS } = options;
+  const { headers = {}, body, signal, onProgress, silenceSeconds = SILENCE_SECONDS } = options;
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
     const request = new XMLHttpRequest();
@@ -65,7 +64,7 @@ export function send(method, url, options = {}) {
     };
     request.open(method, url);
     // The server sends S3's documents as downloads, like everything that could be an object.
-    request.overrideMimeType(isBinary ? "text/plain; charset=x-user-defined" : "text/xml; charset=utf-8");
+    request.overrideMimeType("text/xml; charset=utf-8");
     for (const [name, value] of Object.entries(headers)) {
       if (typeof value === "string") request.setRequestHeader(name, value);
     }

@@ -1,166 +1,162 @@
-// A table that has only the rows near the screen in the document, and reads further pages as `main` scrolls.
+// A table or grid that has only the rows near the screen in the document. A tile of the grid is a row too.
 
-import { isTransient } from "../../api/http.js";
 import { byId, fill, h } from "../../lib/dom.js";
-import { button } from "../../ui/button.js";
-import { problem } from "../../ui/notice.js";
-import { uploads } from "../../uploads/queue.js";
-import { idOf } from "./listing.js";
 
 /** @typedef {import("./listing.js").Entry} Entry */
-/** @typedef {import("../../lib/dom.js").Child} Child */
-/** @typedef {{titles: Child, cells: (entry: Entry) => Child, onRead: () => void}} Parts */
+/** @typedef {import("./visits.js").Spot} Spot */
+/**
+ * @typedef {object} Parts
+ * @property {HTMLElement} titles
+ * @property {(entry: Entry) => HTMLElement} row
+ * @property {() => void} onChange may change the height of everything above the rows
+ * @property {(step: {from: Entry, to: Entry}) => void} onExtend Shift and an arrow key
+ */
 
-/** Rows above and below the screen, into which Tab and screen readers can move. */
-const SPARE_ROWS = 25;
-const ROWS_MAX = 250;
-const READ_AHEAD_ROWS = 100;
-/** The scroll bar spans at most twice as many rows. Firefox ends an element at 17 million pixels, Chromium at 33. */
-const SCROLLED_ROWS = 40_000;
-const REFRESH_MILLISECONDS = 1000;
-const RETRY_MILLISECONDS = 3000;
+/** Entries above and below the screen, into which Tab and screen readers can move. */
+const SPARE_ENTRIES = 25;
+const DRAWN_ENTRIES_MAX = 250;
+const READ_AHEAD_ENTRIES = 100;
+/** 100,000 entries in two columns stay below the 17 million pixels at which Firefox ends an element. */
+const GRID_COLUMNS_MIN = 2;
+const TILE_REMS = 10;
 
 export class LongList extends HTMLElement {
+  #scan;
+  #place;
   #parts;
-  /** As high as every other row. */
-  #titles = h("div", { role: "row", class: "entry titles", "aria-rowindex": 1 });
   #body = h("div", { role: "rowgroup", class: "entries", onkeydown: (event) => this.#moveFocus(event) });
-  #table = h("div", { role: "table", "aria-label": "Objects" }, this.#titles, this.#body);
-  #foot = h("div", { class: "list-foot stack" });
+  #table;
   /** @type {Map<string, {row: HTMLElement, index: number, entry: Entry}>} */
   #shown = new Map();
   #connection = new AbortController();
-  /** @type {"idle" | "reading" | "failed"} */
-  #state = "idle";
-  #isStale = false;
-  #refreshTimer = 0;
-  /** @type {{index: number, control: string} | null} The row to which a key has led, until it has the focus. */
-  #goal = null;
+  #columns = 1;
+  #rowHeight = 1;
+  /** @type {import("./visits.js").Place["focus"]} The row that gets the focus as soon as it is drawn. */
+  #goal;
 
   /**
-   * @param {import("./listing.js").Listing} listing
+   * @param {import("./visits.js").Visit} visit
    * @param {Parts} parts
    */
-  constructor(listing, parts) {
+  constructor({ scan, place }, parts) {
     super();
-    this.listing = listing;
+    this.#scan = scan;
+    this.#place = place;
     this.#parts = parts;
-    fill(this.#titles, parts.titles);
+    this.#table = h("div", { role: "table", "aria-label": "Objects" }, parts.titles, this.#body);
   }
 
   connectedCallback() {
     const { signal } = this.#connection;
     byId("page").addEventListener("scroll", () => this.#update(), { signal });
-    addEventListener("resize", () => this.#update(), { signal });
-    uploads.addEventListener("stored", (event) => this.#noteUpload(/** @type {CustomEvent} */ (event)), { signal });
-    fill(this, this.#table, this.#foot);
-    this.#adopt(this.listing);
-    this.#update();
+    addEventListener("resize", () => this.#layOut(), { signal });
+    this.#scan.addEventListener("change", () => this.#layOut(), { signal });
+    addEventListener("focusin", () => this.#noteFocus(), { signal });
+    fill(this, this.#table);
+    if (!document.activeElement?.closest("a, button, input, select")) this.#goal = this.#place.focus;
+    this.#scan.resume();
+    this.#layOut(this.#place.scrollTop);
   }
 
   disconnectedCallback() {
     this.#connection.abort();
+    this.#scan.suspend();
   }
 
-  /** Reads the shown rows again. They keep their place on the screen, and the focus. */
-  refresh() {
-    this.#isStale = true;
-    if (this.#state === "failed") this.#state = "idle";
+  /** Aborts when the list leaves the page. */
+  get signal() {
+    return this.#connection.signal;
+  }
+
+  /** Draws all rows anew, after a change of the view. */
+  redraw() {
+    this.#shown.clear();
+    fill(this.#body);
+    this.#layOut();
+  }
+
+  /** @param {string} order */
+  sortBy(order) {
+    this.#place.anchor = undefined;
+    this.#shown.clear();
+    fill(this.#body);
+    this.#scan.sortBy(order);
+  }
+
+  /** The pixels from the top of the scrolled page to the first row. */
+  get #start() {
+    const page = byId("page");
+    return this.#body.getBoundingClientRect().top - page.getBoundingClientRect().top + page.scrollTop;
+  }
+
+  /** @param {number} index */
+  #yOf(index) {
+    return this.#start + Math.floor(index / this.#columns) * this.#rowHeight;
+  }
+
+  /** @param {Spot} spot */
+  #indexOf({ entry, index }) {
+    const found = this.#scan.indexOf(entry);
+    return found < 0 ? Math.min(index, this.#scan.entries.length - 1) : found;
+  }
+
+  /** Takes new entries or a new size, and scrolls so that the uppermost entry stays where it is. */
+  #layOut(scrollTop = byId("page").scrollTop) {
+    const { entries, state } = this.#scan;
+    const { anchor } = this.#place;
+    this.#table.hidden = entries.length === 0;
+    this.#table.ariaRowCount = String(state === "complete" ? entries.length + 1 : -1);
+    this.#parts.onChange();
+    const rem = Number.parseFloat(getComputedStyle(document.documentElement).fontSize);
+    const tiles = Math.max(GRID_COLUMNS_MIN, Math.floor(this.clientWidth / (TILE_REMS * rem)));
+    this.#columns = this.classList.contains("grid") ? tiles : 1;
+    this.#rowHeight = rem * Number.parseFloat(getComputedStyle(this.#body).getPropertyValue("--entry-height"));
+    this.#body.style.setProperty("--columns", String(this.#columns));
+    this.#body.style.setProperty("--rows", String(Math.ceil(entries.length / this.#columns)));
+    const top = scrollTop + (anchor ? this.#yOf(this.#indexOf(anchor)) - anchor.y : 0);
+    if (Math.abs(top - byId("page").scrollTop) >= 1) byId("page").scrollTo(0, top);
+    if (this.#goal) this.#goal.index = this.#indexOf(this.#goal);
     this.#update();
-  }
-
-  /** @param {CustomEvent<{bucket: string, key: string}>} event */
-  #noteUpload({ detail }) {
-    const { bucket, prefix } = this.listing.scope;
-    if (detail.bucket !== bucket || !detail.key.startsWith(prefix)) return;
-    this.#refreshTimer ||= setTimeout(() => {
-      this.#refreshTimer = 0;
-      this.refresh();
-    }, REFRESH_MILLISECONDS);
-  }
-
-  get #rowHeight() {
-    return Number.parseFloat(getComputedStyle(this.#titles).height);
-  }
-
-  /** The index of the first row that the scroll bar reaches. It falls again when the visitor scrolls back. */
-  get #base() {
-    return Math.max(0, Math.floor(this.listing.length / SCROLLED_ROWS) - 1) * SCROLLED_ROWS;
-  }
-
-  /** The index at the upper edge of `main`, with a fraction. It is negative while the page's head is in sight. */
-  get #top() {
-    const above = byId("page").getBoundingClientRect().top - this.#body.getBoundingClientRect().top;
-    return this.#base + above / this.#rowHeight;
   }
 
   #update() {
     if (!this.isConnected) return;
-    const top = this.#goal?.index ?? (this.listing.length && Math.floor(this.#top));
-    const first = Math.max(0, top - SPARE_ROWS);
-    const end = first + Math.min(ROWS_MAX, Math.ceil(innerHeight / this.#rowHeight) + 2 * SPARE_ROWS);
+    const { entries } = this.#scan;
+    const { scrollTop } = byId("page");
+    const top = entries.length ? Math.floor((scrollTop - this.#start) / this.#rowHeight) * this.#columns : -1;
+    this.#place.scrollTop = scrollTop;
+    this.#place.anchor = entries[top] && { entry: entries[top], index: top, y: this.#yOf(top) };
+    const first = Math.max(0, top - SPARE_ENTRIES);
+    const screen = (Math.ceil(innerHeight / this.#rowHeight) + 1) * this.#columns;
+    const end = first + Math.min(DRAWN_ENTRIES_MAX, screen + 2 * SPARE_ENTRIES);
     this.#draw({ first, end });
-    const wanted = { first, end: end + READ_AHEAD_ROWS, anew: this.#isStale };
-    if (this.#state === "idle" && (wanted.anew || !this.listing.holds(wanted))) this.#read(wanted);
-  }
-
-  /** @param {{first: number, end: number, anew: boolean}} range */
-  async #read(range) {
-    [this.#state, this.#isStale] = ["reading", false];
-    if (!range.anew) fill(this.#foot, h("p", { class: "loading" }, "Loading…"));
-    try {
-      this.#adopt(await this.listing.covering(range, this.#connection.signal));
-    } catch (error) {
-      this.#fail(error);
-      return;
-    }
-    this.#state = "idle";
-    fill(this.#foot);
-    this.#update();
-  }
-
-  /** @param {unknown} error */
-  #fail(error) {
-    [this.#state, this.#goal] = ["failed", null];
-    const again = () => this.refresh();
-    if (isTransient(error)) {
-      fill(this.#foot, problem(error, "The list may be incomplete or outdated. The console keeps trying."));
-      setTimeout(again, RETRY_MILLISECONDS);
-    } else {
-      fill(this.#foot, problem(error), h("div", {}, button("Try again", again, { icon: "refresh" })));
-    }
-  }
-
-  /**
-   * Takes a newer listing, and scrolls so that the uppermost entry stays where it is.
-   * @param {import("./listing.js").Listing} listing
-   */
-  #adopt(listing) {
-    const top = this.listing.length && this.#top;
-    const anchor = this.listing.at(Math.floor(top));
-    const found = anchor ? listing.entries.findIndex((entry) => idOf(entry) === idOf(anchor)) : -1;
-    this.listing = listing;
-    this.#table.hidden = listing.length === 0;
-    this.#table.ariaRowCount = String(listing.isComplete ? listing.length + 1 : -1);
-    this.#body.style.setProperty("--rows", String(listing.length - this.#base));
-    const shift = ((found < 0 ? top : listing.offset + found + (top % 1)) - this.#top) * this.#rowHeight;
-    if (top > 0 && Math.abs(shift) >= 1) byId("page").scrollBy(0, shift);
-    this.#parts.onRead();
+    this.#focusGoal();
+    const isNearEnd = end + READ_AHEAD_ENTRIES > this.#scan.entries.length;
+    if (isNearEnd && this.#scan.state === "paused" && this.#scan.isBrowsing) this.#scan.readMore();
   }
 
   /** @param {{first: number, end: number}} range */
   #draw({ first, end }) {
-    const [before, focused] = [this.#shown, this.#focused()];
+    const before = this.#shown;
+    const focused = this.#focused();
     const indexes = new Set(Array.from({ length: end - first }, (_, step) => first + step));
-    if (focused) indexes.add(focused.index);
+    if (focused) indexes.add(this.#indexOf(focused));
+    if (this.#goal) indexes.add(this.#goal.index);
+    /** @type {Entry[]} */
+    const unchecked = [];
     this.#shown = new Map();
     for (const index of [...indexes].sort((left, right) => left - right)) {
-      const entry = this.listing.at(index);
+      const entry = this.#scan.entries[index];
       if (!entry) continue;
       const look = JSON.stringify(entry);
-      const row = before.get(look)?.row ?? h("div", { role: "row", class: "entry" }, this.#parts.cells(entry));
+      const isChecked = this.#scan.isChecked(entry);
+      if (!isChecked) unchecked.push(entry);
+      // An unchecked entry may be deleted, so it gets no new row.
+      const row = before.get(look)?.row ?? (isChecked && this.#parts.row(entry));
+      if (!row) continue;
       row.ariaRowIndex = String(index + 2);
-      row.style.setProperty("--row", String(index - this.#base));
+      row.style.setProperty("--row", String(Math.floor(index / this.#columns)));
+      row.style.setProperty("--column", String(index % this.#columns));
       this.#shown.set(look, { row, index, entry });
     }
     // A row that stays is never moved in the document, because it would lose the focus.
@@ -169,36 +165,50 @@ export class LongList extends HTMLElement {
       if (!row.isConnected) this.#body.insertBefore(row, this.#body.children[at] ?? null);
     }
     if (focused && !focused.row.isConnected) {
-      const twin = [...this.#shown.values()].find(({ entry }) => idOf(entry) === idOf(focused.entry));
-      (twin?.row.querySelector("a") ?? byId("page")).focus({ preventScroll: true });
+      const goal = this.#goal ?? { entry: focused.entry, index: this.#indexOf(focused), control: "a" };
+      byId("page").focus({ preventScroll: true });
+      this.#goal = goal;
     }
-    this.#focusGoal();
+    this.#scan.check(unchecked);
   }
 
   #focused() {
     return [...this.#shown.values()].find(({ row }) => row.contains(document.activeElement));
   }
 
+  #noteFocus() {
+    const focused = this.#focused();
+    const control = document.activeElement instanceof HTMLInputElement ? "input" : "a";
+    if (focused) this.#place.focus = { entry: focused.entry, index: focused.index, control };
+    this.#goal = undefined;
+  }
+
   /** @param {KeyboardEvent} event */
   #moveFocus(event) {
-    const screen = Math.floor(byId("page").clientHeight / this.#rowHeight) - 2;
-    const steps = { ArrowDown: 1, ArrowUp: -1, PageDown: screen, PageUp: -screen, End: Infinity, Home: -Infinity };
-    const [step, from] = [steps[/** @type {keyof typeof steps} */ (event.key)], this.#goal ?? this.#focused()];
-    if (!step || !from || event.altKey) return;
+    const { entries } = this.#scan;
+    const line = this.#columns;
+    const screen = Math.max(1, Math.floor(byId("page").clientHeight / this.#rowHeight) - 2) * line;
+    const sideways = line > 1 && { ArrowRight: 1, ArrowLeft: -1 };
+    const steps = { ArrowDown: line, ArrowUp: -line, PageDown: screen, PageUp: -screen, ...sideways };
+    /** @type {number | undefined} */
+    const step = { ...steps, End: Infinity, Home: -Infinity }[event.key];
+    const from = this.#goal ?? this.#focused();
+    if (!step || !from || event.altKey || event.metaKey) return;
     event.preventDefault();
-    const index = Math.max(0, Math.min(from.index + step, this.listing.length - 1));
-    this.#goal = { index, control: event.target instanceof HTMLInputElement ? "input" : "a" };
+    const index = Math.max(0, Math.min(from.index + step, entries.length - 1));
+    const control = event.target instanceof HTMLInputElement ? "input" : "a";
+    if (event.shiftKey) this.#parts.onExtend({ from: entries[from.index], to: entries[index] });
+    this.#goal = { entry: entries[index], index, control, mustShow: true };
     this.#update();
   }
 
   #focusGoal() {
-    if (!this.#goal) return;
-    const { index, control } = this.#goal;
-    const row = [...this.#shown.values()].find((shown) => shown.index === index)?.row;
-    if (row || index >= this.listing.length || this.#state === "failed") this.#goal = null;
-    if (!row) return;
-    /** @type {HTMLElement} */ (row.querySelector(control)).focus({ preventScroll: true });
-    row.scrollIntoView({ block: "nearest" });
+    const goal = this.#goal;
+    const found = goal && [...this.#shown.values()].find(({ index }) => index === goal.index);
+    if (!found) return;
+    this.#goal = undefined;
+    /** @type {HTMLElement} */ (found.row.querySelector(goal.control)).focus({ preventScroll: true });
+    if (goal.mustShow) found.row.scrollIntoView({ block: "nearest" });
     queueMicrotask(() => this.#update());
   }
 }

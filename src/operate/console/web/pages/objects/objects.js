@@ -1,6 +1,7 @@
-// The page of a folder. Its URL has S3's prefix: "photos/20" searches the folder "photos/" for names that begin "20".
+// The page of a folder. visits.js describes its URL.
 
 import { isError } from "../../api/http.js";
+import { ifAllowed } from "../../api/rights.js";
 import { s3 } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { go, href } from "../../lib/route.js";
@@ -13,38 +14,43 @@ import { notice, problem } from "../../ui/notice.js";
 import { view } from "../../ui/view.js";
 import { dropArea, uploadButtons } from "../../uploads/choose.js";
 import { bucketHead } from "../bucket-head.js";
-import { deleteEntries } from "./delete.js";
-import { downloadFolder } from "./download.js";
-import { folderList } from "./folder-list.js";
+import { folderList, showInUrl } from "./folder-list.js";
 import { checkKey, folderOf, parentOf, trailTo, typedFolder } from "./keys.js";
-import { Listing } from "./listing.js";
-import { transferFolder } from "./transfer-dialogs.js";
+import { orderOf } from "./scan.js";
+import { visitOf } from "./visits.js";
 
 /** @typedef {{bucket: string, prefix: string}} Folder */
-/** @typedef {Folder & {versions: string, from: string}} Address */
+/** @typedef {import("./visits.js").Address} Address */
 /** @typedef {import("../../ui/form.js").Values} Values */
+
+const PARAMETERS = ["bucket", "prefix", "search", "versions", "from", "after", "sort", "view"];
+const FROM_THE_START = { from: "", after: "" };
 
 /** @param {URLSearchParams} query */
 export function objectsPage(query) {
-  const [bucket, prefix, versions, from] = ["bucket", "prefix", "versions", "from"].map(
-    (name) => query.get(name) ?? "",
-  );
-  if (!bucket) return incompleteAddress("a bucket");
-  const address = { bucket, prefix, versions, from };
+  const asked = /** @type {Address} */ (Object.fromEntries(PARAMETERS.map((name) => [name, query.get(name) ?? ""])));
+  if (!asked.bucket) return incompleteAddress("a bucket");
+  const visit = visitOf(asked);
+  const { address } = visit;
+  showInUrl(address);
+  const { bucket, prefix, search, versions, from } = address;
   const folder = { bucket, prefix: folderOf(prefix) };
   const trail = trailTo({ ...folder, versions });
   trail[trail.length - 1].current = true;
-  const start = h("a", { href: href("objects", { ...address, from: "" }) }, "List from the start");
+  const beginning = prefix.slice(folder.prefix.length);
+  const start = h("a", { href: href("objects", { bucket, prefix, search, versions }) }, "List from the start");
+  const whole = h("a", { href: href("objects", { ...folder, search, versions }) }, "List the whole folder");
   // Beside a search's results, "Delete folder" would seem to mean only them.
-  const tools = prefix === folder.prefix && !from && h("div", { class: "row folder-actions" }, folderActions(address));
+  const tools = !beginning && !search && !from && h("div", { class: "row folder-actions" }, folderActions(address));
   return [
     bucketHead(bucket, "objects", uploadButtons(folder)),
     dropArea(
       folder,
       h("div", { class: "spread folder-head" }, places("trail", "Folders", trail), tools),
       finder(address),
+      beginning && notice("info", `The list has only names that begin with “${beginning}”. `, whole),
       from && notice("info", `The list begins at ${from}. `, start),
-      contents(address),
+      contents(visit),
     ),
   ];
 }
@@ -56,56 +62,63 @@ export function incompleteAddress(needed) {
   return [pageHead({ title: "Objects" }), empty({ icon: "search", title: "Incomplete address", text, action })];
 }
 
-/** @param {Address} address */
-function contents(address) {
-  const { versions, ...place } = address;
-  const unread = new Listing({ ...place, delimiter: "/", withVersions: versions !== "" });
-  const advice = versions
-    ? "Listing versions needs a right of its own. Switch them off, or ask an administrator."
-    : "If you may read only a certain folder, open it with “Go to key”. Otherwise ask an administrator.";
+/** @param {import("./visits.js").Visit} visit */
+function contents(visit) {
+  const { address, scan } = visit;
   return view({
-    load: (signal) => unread.covering({ first: 0, end: 1 }, signal),
-    render: (listing) => folderList(listing, nothingAt(address)),
-    denied: (error) => problem(error, advice),
+    load: (signal) => scan.begin(orderOf(address.sort), signal),
+    render: () => folderList(visit, nothingAt(address)),
+    denied: (error) => problem(error, adviceAt(address)),
   });
 }
 
 /** @param {Address} address */
-function nothingAt({ prefix, from }) {
-  if (from) return empty({ icon: "search", title: "Nothing found", text: "The folder ends before this key." });
-  if (prefix !== folderOf(prefix)) {
-    const text = `No key begins with “${prefix}”. Upper and lower case differ.`;
-    return empty({ icon: "search", title: "Nothing found", text });
-  }
-  const title = `This ${prefix ? "folder" : "bucket"} is empty`;
-  return empty({ icon: "upload", title, text: "Drop files or folders here to upload them." });
+function adviceAt({ search, versions }) {
+  if (versions) return "Listing versions needs a right of its own. Switch them off, or ask an administrator.";
+  if (search) return "A search lists this folder with all its subfolders. Search in one that you may list whole.";
+  return "If you may read only a certain folder, open it with “Go to key”. Otherwise ask an administrator.";
+}
+
+/** @param {Address} address */
+function nothingAt({ bucket, prefix, search, from }) {
+  const notFound = (/** @type {string} */ text) => empty({ icon: "search", title: "Nothing found", text });
+  const isWhole = !from && prefix === folderOf(prefix);
+  const where = isWhole ? "this folder or its subfolders" : "this part of the folder";
+  if (search) return notFound(`No name in ${where} contains “${search}”.`);
+  if (from) return notFound("The folder ends before this key.");
+  if (!isWhole) return notFound(`No key begins with “${prefix}”. Upper and lower case differ.`);
+  const hint = h("span", {}, "Drop files or folders here to upload them.");
+  const text = ifAllowed({ action: "s3:PutObject", bucket, prefix }, hint);
+  return empty({ icon: "upload", title: `This ${prefix ? "folder" : "bucket"} is empty`, text });
 }
 
 /** @param {Address} address */
 function finder(address) {
-  const folder = folderOf(address.prefix);
-  const [label, value] = ["Search by prefix", editable(address.prefix.slice(folder.length))];
+  const { bucket, prefix, versions } = address;
   const plain = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
-  const field = h("input", {
-    ...plain,
-    type: "search",
-    name: "search",
-    value,
-    placeholder: label,
-    "aria-label": label,
-  });
+  const words = { placeholder: "Search with subfolders", "aria-label": "Search by name" };
+  const field = h("input", { ...plain, ...words, type: "search", name: "search", value: editable(address.search) });
   const search = (/** @type {Event} */ event) => {
     event.preventDefault();
-    goAndFocus({ ...address, prefix: folder + edited(field.value), from: "" }, "search");
+    goAndFocus({ ...address, ...FROM_THE_START, prefix: folderOf(prefix), search: edited(field.value) }, "search");
   };
-  const onchange = () => goAndFocus({ ...address, versions: address.versions ? "" : "1" }, "versions");
+  field.oninput = (event) => void (address.search && !field.value && search(event));
+  const onchange = () => goAndFocus({ ...address, after: "", versions: versions ? "" : "1" }, "versions");
+  const versionBox = check("Show versions and deleted objects", { name: "versions", checked: !!versions, onchange });
   const sender = h("button", { class: "button", "aria-label": "Search" }, icon("search"));
+  // On a phone, the rarer controls wait behind this button.
+  const more = button("More", () => {
+    more.ariaExpanded = String(more.ariaExpanded !== "true");
+  });
+  more.classList.add("more");
+  more.ariaExpanded = String(!!versions);
   return h(
     "div",
     { class: "row finder" },
     h("form", { role: "search", onsubmit: search }, field, sender),
+    more,
     button("Go to key", () => goToKey(address)),
-    check("Show versions and deleted objects", { name: "versions", checked: address.versions !== "", onchange }),
+    versions ? versionBox : ifAllowed({ action: "s3:ListBucketVersions", bucket, prefix }, versionBox),
   );
 }
 
@@ -125,18 +138,34 @@ function goAndFocus(address, name) {
 }
 
 /** @param {Address} address */
-function goToKey({ bucket, prefix, versions }) {
+function goToKey({ bucket, prefix, versions, ...looks }) {
   const action = (/** @type {Values} */ values) => {
     const key = edited(values.key);
-    if (values.list) go("objects", { bucket, prefix: parentOf(key), versions, from: key });
-    else if (key.endsWith("/")) go("objects", { bucket, prefix: key, versions });
+    const place = { bucket, prefix: parentOf(key), versions, from: key, sort: "name", view: looks.view };
+    if (values.way === "place") go("objects", place);
+    else if (values.way === "prefix" || key.endsWith("/")) go("objects", { bucket, prefix: key, versions });
     else go("object", { bucket, key });
   };
   const hint = "The whole path in the bucket. A folder ends with a slash.";
+  const way = { type: "radio", name: "way" };
   return formDialog(
     { title: "Go to key", submit: "Go", action },
     input("Key", { name: "key", value: editable(folderOf(prefix)), required: true, hint }),
-    check("Show its place in the list", { name: "list", hint: "The list begins at this key, or at the next one." }),
+    h(
+      "fieldset",
+      { "aria-label": "What to show" },
+      check("Open it", { ...way, value: "open", checked: true }),
+      check("Show its place in the list", {
+        ...way,
+        value: "place",
+        hint: "The list begins at this key, or the next.",
+      }),
+      check("List names that begin like this", {
+        ...way,
+        value: "prefix",
+        hint: "This is fast in a folder of any size.",
+      }),
+    ),
   );
 }
 
@@ -156,16 +185,27 @@ function newFolder({ bucket, prefix }) {
 
 /** @param {Address} address */
 function folderActions({ bucket, prefix, versions }) {
-  const [folder, kind] = [{ bucket, prefix }, /** @type {const} */ ("quiet")];
+  const folder = { bucket, prefix };
+  const [get, put, erase] = ["Get", "Put", "Delete"].map((verb) => ({ action: `s3:${verb}Object`, ...folder }));
+  const download = async () => (await import("./download.js")).downloadFolder(folder);
+  const transfer = async (/** @type {"Rename" | "Copy"} */ verb) =>
+    (await import("./transfer-dialogs.js")).transferFolder(verb, folder);
   const remove = async () => {
-    const deleted = await deleteEntries(bucket, [{ kind: "folder", key: prefix }]);
+    const deleted = await (await import("./delete.js")).deleteEntries(bucket, [{ kind: "folder", key: prefix }]);
     if (deleted) go("objects", { bucket, prefix: deleted === "all" ? parentOf(prefix) : prefix, versions });
   };
+  const putAnywhere = { ...put, prefix: "" };
+  const kind = "quiet";
+  const creator = button("New folder", () => newFolder(folder), { kind, icon: "plus" });
+  const renamer = button("Rename folder", () => transfer("Rename"), { kind, icon: "edit" });
+  const copier = button("Copy folder", () => transfer("Copy"), { kind, icon: "copy" });
   return [
-    button("New folder", () => newFolder(folder), { kind, icon: "plus" }),
-    button("Download ZIP", () => downloadFolder(folder), { kind, icon: "download" }),
-    prefix && button("Rename folder", () => transferFolder("Rename", folder), { kind, icon: "edit" }),
-    prefix && button("Copy folder", () => transferFolder("Copy", folder), { kind, icon: "copy" }),
-    button(prefix ? "Delete folder" : "Empty bucket", remove, { kind: "quiet danger", icon: "trash" }),
+    ifAllowed(put, creator),
+    ifAllowed(get, button("Download ZIP", download, { kind, icon: "download" })),
+    prefix && [ifAllowed([get, erase, putAnywhere], renamer), ifAllowed([get, putAnywhere], copier)],
+    ifAllowed(
+      erase,
+      button(prefix ? "Delete folder" : "Empty bucket", remove, { kind: "quiet danger", icon: "trash" }),
+    ),
   ];
 }
