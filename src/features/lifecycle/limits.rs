@@ -44,6 +44,9 @@ pub(crate) const PAGES_PER_PREVIEW_CALL: usize = 100;
 /// Keys that a preview shows for each action of a rule.
 pub(crate) const PREVIEWED_KEYS_MAX: usize = 3;
 
+/// Keys that a preview collects for each action of a rule. The console has room for more than a terminal's line.
+pub(crate) const COLLECTED_KEYS_MAX: usize = 10;
+
 /// Size of the rules of a preview after decompression: that of the largest document of a bucket.
 pub(crate) const PREVIEWED_RULES_BYTES_MAX: u64 = 4 * MIB;
 

@@ -12,8 +12,10 @@ use cairn_catalog::query::{FindBucket, ListPosition, VersionCursor};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::VersioningMode;
 use cairn_metadata::MetadataError;
+use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Entity, Perform};
 use cairn_runtime::{Clock, boxed};
+use cairn_s3::S3ErrorCode;
 use cairn_s3::lifecycle::{Action, Lifecycle, LifecycleConfiguration, Step};
 use cairn_types::record::{Record, record};
 use cairn_types::{BucketId, ConfigVersion, ObjectKey, UnixMillis};
@@ -21,7 +23,7 @@ use flate2::Compression;
 use flate2::read::{GzDecoder, GzEncoder};
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{PAGES_PER_PREVIEW_CALL, PREVIEWED_KEYS_MAX, PREVIEWED_RULES_BYTES_MAX, TURN};
+use crate::limits::{COLLECTED_KEYS_MAX, PAGES_PER_PREVIEW_CALL, PREVIEWED_KEYS_MAX, PREVIEWED_RULES_BYTES_MAX, TURN};
 use crate::pages::Pages;
 use crate::progress::Stage;
 use crate::ruled_bucket::RuledBucket;
@@ -101,13 +103,10 @@ impl Perform for PreviewLifecycle {
         let loaded = Loaded::find(&by.model, query).await.map_err(|error| self.error_of(error))?;
         let given = self.rules.as_deref().map(unpack_rules).transpose().map_err(AdminError::Refused)?;
         let rules = given.as_ref().map_or_else(|| own_rules(&loaded), Ok)?;
-        let mut place = self.continuation(&loaded)?;
-
-        let clock = &by.model.context().clock;
-        let ruled = RuledBucket::new(&by.model, &loaded, Some(rules));
-        let mut preview = LifecyclePreview::new(rules, self.at.map_or_else(|| clock.wall(), UnixMillis));
-        preview.read(&ruled, &mut place, clock).await.map_err(|error| self.error_of(error))?;
-        preview.next = (place.stage != Stage::Done).then(|| BASE64_STANDARD.encode(place.encode()));
+        let mut preview = self.read(&by.model, &loaded, rules).await?;
+        for action in preview.rules.iter_mut().flat_map(|rule| rule.actions.values_mut()) {
+            action.first_keys.truncate(PREVIEWED_KEYS_MAX);
+        }
         Ok(preview)
     }
 }
@@ -121,6 +120,29 @@ impl PreviewLifecycle {
         let mut encoder = GzEncoder::new(text.as_bytes(), Compression::default());
         encoder.read_to_end(&mut packed).map_err(|error| error.to_string())?;
         Ok(BASE64_STANDARD.encode(packed))
+    }
+
+    /// Makes one call's preview of `rules` for a caller that has checked the rights itself. The field `rules` is unused.
+    #[boxed]
+    pub async fn of_rules(
+        &self,
+        model: &Model,
+        bucket: BucketId,
+        rules: &Lifecycle,
+    ) -> Result<LifecyclePreview, AdminError> {
+        let query = FindBucket { bucket, ..FindBucket::default() };
+        let loaded = Loaded::find(model, query).await.map_err(|error| self.error_of(error))?;
+        self.read(model, &loaded, rules).await
+    }
+
+    async fn read(&self, model: &Model, loaded: &Loaded, rules: &Lifecycle) -> Result<LifecyclePreview, AdminError> {
+        let mut place = self.continuation(loaded)?;
+        let clock = &model.context().clock;
+        let ruled = RuledBucket::new(model, loaded, Some(rules));
+        let mut preview = LifecyclePreview::new(rules, self.at.map_or_else(|| clock.wall(), UnixMillis));
+        preview.read(&ruled, &mut place, clock).await.map_err(|error| self.error_of(error))?;
+        preview.next = (place.stage != Stage::Done).then(|| BASE64_STANDARD.encode(place.encode()));
+        Ok(preview)
     }
 
     fn continuation(&self, loaded: &Loaded) -> Result<Continuation, AdminError> {
@@ -165,7 +187,13 @@ fn unpack_rules(packed: &str) -> Result<Lifecycle, String> {
 fn parse_rules(text: &str) -> Result<LifecycleConfiguration, String> {
     let parsed = match text.trim().as_bytes() {
         xml @ [b'<', ..] => LifecycleConfiguration::parse(xml),
-        json @ [b'{', ..] => LifecycleConfiguration::parse_json(json),
+        json @ [b'{', ..] => LifecycleConfiguration::parse_json(json).map_err(|mut error| {
+            // JSON passes the parser of XML, whose message speaks of XML and its elements.
+            let fault =
+                error.message.replace(S3ErrorCode::MalformedXML.message(), "the JSON does not have awscli's form");
+            error.message = fault.replace("the element <", "the field <").into();
+            error
+        }),
         _ => return Err(r#"the rules must be XML, or JSON of the form {"Rules": [...]}"#.to_owned()),
     };
     parsed.map_err(|error| format!("the rules are not valid: {}", error.message))
@@ -184,9 +212,8 @@ impl LifecyclePreview {
         for (rule, later) in self.rules.iter_mut().zip(later.rules) {
             for (name, later) in later.actions {
                 let action = rule.actions.entry(name).or_default();
-                action.count += later.count;
-                action.bytes += later.bytes;
-                later.first_keys.iter().for_each(|key| action.show_key(key));
+                action.add(&later);
+                action.first_keys.truncate(PREVIEWED_KEYS_MAX);
             }
         }
     }
@@ -284,8 +311,15 @@ impl LifecyclePreview {
 }
 
 impl PreviewedAction {
+    /// Adds the figures and the first keys of `other`.
+    pub fn add(&mut self, other: &Self) {
+        self.count += other.count;
+        self.bytes += other.bytes;
+        other.first_keys.iter().for_each(|key| self.show_key(key));
+    }
+
     fn show_key(&mut self, key: &str) {
-        if self.first_keys.len() < PREVIEWED_KEYS_MAX && self.first_keys.last().is_none_or(|last| last != key) {
+        if self.first_keys.len() < COLLECTED_KEYS_MAX && self.first_keys.last().is_none_or(|last| last != key) {
             self.first_keys.push(key.to_owned());
         }
     }

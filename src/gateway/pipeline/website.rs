@@ -7,6 +7,7 @@ use cairn_http_server::connections::UnauthenticatedSender;
 use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_runtime::trace;
+use cairn_s3::address::KnownHost;
 use cairn_s3::dialect::Dialect;
 use cairn_s3::operation::BodyKind;
 use cairn_s3::website::WebsiteRequest;
@@ -36,6 +37,18 @@ pub(crate) async fn answer_visitor(
     let request_number = connection.next();
     let (mut parts, incoming) = request.into_parts();
     let body = RequestBody::new(incoming, parts.extensions.remove::<UnauthenticatedSender>());
+    answer_numbered_visitor(gateway, connection, request_number, client, parts, body).await
+}
+
+/// Answers a request that its connection has already counted.
+pub(super) async fn answer_numbered_visitor(
+    gateway: Gateway,
+    connection: Arc<ConnectionState>,
+    request_number: u64,
+    client: Client,
+    mut parts: Parts,
+    body: RequestBody,
+) -> Response<ReportedBody> {
     let request_id = gateway.request_ids().next();
     let responder = Responder { gateway: &gateway, client, dialect: Dialect::S3, request_id };
     if let Some(error) = connection.refusal(request_number) {
@@ -43,7 +56,10 @@ pub(crate) async fn answer_visitor(
         let answer = responder.refuse_head(&parts, &error, ErrorFormat::Html);
         return responder.finish(answer, report, Ending::Close, BODY_UNREAD);
     }
-    note_website_host(&gateway, &mut parts).await;
+    // The console names the bucket itself.
+    if parts.extensions.get::<KnownHost>().is_none() {
+        note_website_host(&gateway, &mut parts).await;
+    }
     let operation = operation_name(&parts.method);
     let report = responder.begin_report(&mut parts, operation);
     let sent = take_query(&mut parts);

@@ -31,8 +31,17 @@ const ABOUT_THE_VISITOR: &[&str] = &["user-agent", "referer", "traceparent"];
 /// Those that a link passes on.
 pub(crate) const OF_A_READ: &[&str] = &["range", "if-"];
 /// Those that the page may send. `Origin` is in no list, so no bucket's CORS rule opens this port.
-const OF_THE_PAGE: &[&str] =
-    &["range", "if-", "content-", "transfer-encoding", "cache-control", "expires", "x-amz-", "cairn-usage"];
+const OF_THE_PAGE: &[&str] = &[
+    "range",
+    "if-",
+    "content-",
+    "transfer-encoding",
+    "cache-control",
+    "expires",
+    "x-amz-",
+    "cairn-usage",
+    "cairn-upload-bytes",
+];
 
 pub(crate) async fn to_s3(call: Called) -> Answer {
     let (session, target) = (Session::by_proof(&call).await?, Target::parse(call.query())?);
@@ -41,6 +50,22 @@ pub(crate) async fn to_s3(call: Called) -> Answer {
     let payload = if has_body { PayloadMode::Unsigned } else { PayloadMode::Signed(Sha256::digest([]).into()) };
     sign_head(&call, &session.signer(&call, "s3"), &mut head, payload)?;
     Ok(disarm(call.visit.forward(head).await, target.file_name(), Intent::Show))
+}
+
+/// Forwards a request for a setting that only OSS's dialect has.
+pub(crate) async fn to_oss(call: Called) -> Answer {
+    let session = Session::by_proof(&call).await?;
+    let target = Target::parse(call.query())?;
+    let is_setting = target.parameters.iter().any(|(name, _)| ["referer", "style", "website"].contains(&name.as_str()));
+    if !is_setting || target.bucket.is_empty() || !target.key.is_empty() {
+        return Err(Failure::invalid("This route serves only the settings referer, style and website of a bucket."));
+    }
+    let uri = format!("{}/?{}", target.path(), target.query().unwrap_or_default());
+    let (mut head, _) = request(&call, &call.head.method, &uri, &["content-length"])?.into_parts();
+    let unsigned = UnsignedRequest { method: &head.method, path: head.uri.path(), query: head.uri.query() };
+    let now = call.model().context().clock.wall();
+    session.signer(&call, "oss").sign_oss_headers(unsigned, &mut head.headers, now)?;
+    Ok(disarm(call.visit.forward(head).await, target.file_name(), Intent::Save))
 }
 
 pub(crate) async fn to_iam(call: Called) -> Answer {

@@ -40,6 +40,10 @@ impl Scope {
         Self(format!("{date}/{region}/{service}/aws4_request"))
     }
 
+    pub(super) fn of_oss(date: &str, region: &str) -> Self {
+        Self(format!("{date}/{region}/oss/{OSS_TERMINATOR}"))
+    }
+
     pub(super) fn as_str(&self) -> &str {
         &self.0
     }

@@ -11,7 +11,7 @@ mod proof;
 mod rpc;
 mod v1;
 mod v1_url;
-mod v4;
+pub(super) mod v4;
 
 #[cfg(test)]
 mod tests;

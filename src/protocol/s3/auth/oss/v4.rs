@@ -8,12 +8,13 @@ use super::proof::{Algorithm, Hint, OssProof};
 use super::{CONTENT_HASH, Request, Signed, malformed, single_header};
 use crate::auth::date::RequestTime;
 use crate::auth::query_parameters::QueryParameters;
-use crate::auth::scope::{Credential, OSS_TERMINATOR};
+use crate::auth::scope::{Credential, OSS_TERMINATOR, Scope};
 use crate::auth::{AuthScheme, AuthSettings, refusal, uri_encode_path};
 use crate::error::{S3Error, S3ErrorCode};
+use crate::head::RequestHead;
 use crate::limits::{CLOCK_SKEW_MAX, PRESIGNED_EXPIRES_SECONDS_MAX};
 
-const ALGORITHM: &str = "OSS4-HMAC-SHA256";
+pub(in crate::auth) const ALGORITHM: &str = "OSS4-HMAC-SHA256";
 
 pub(super) struct Components<'a> {
     pub(super) credential: &'a str,
@@ -139,10 +140,9 @@ fn signed(
     scheme: AuthScheme,
 ) -> Result<Signed, S3Error> {
     let Credential { access_key, scope } = parse_credential(components.credential, time, request.settings)?;
-    let canonical = canonical_request(request, components.headers)?;
-    let hash = hex::encode(Sha256::digest(&canonical));
+    let canonical = canonical_request(request.head, request.query, &resource(request)?, components.headers)?;
     let proof = OssProof {
-        string_to_sign: [ALGORITHM, date, scope.as_str(), &hash].join("\n").into_bytes(),
+        string_to_sign: string_to_sign(date, &scope, &canonical),
         algorithm: Algorithm::V4(scope),
         signature: components.signature.to_owned(),
         hint: Hint::CanonicalRequest(canonical),
@@ -150,11 +150,21 @@ fn signed(
     Ok(Signed { access_key, scheme, signed_at: Some(time), proof })
 }
 
-fn canonical_request(request: &Request<'_>, additional_headers: &str) -> Result<Vec<u8>, S3Error> {
+pub(in crate::auth) fn string_to_sign(date: &str, scope: &Scope, canonical: &[u8]) -> Vec<u8> {
+    [ALGORITHM, date, scope.as_str(), &hex::encode(Sha256::digest(canonical))].join("\n").into_bytes()
+}
+
+/// `resource` is the decoded `/bucket/key`.
+pub(in crate::auth) fn canonical_request(
+    head: &RequestHead<'_>,
+    query: &QueryParameters<'_>,
+    resource: &[u8],
+    additional_headers: &str,
+) -> Result<Vec<u8>, S3Error> {
     let mut out = Vec::with_capacity(1_024);
-    push_line(&mut out, request.head.method.as_str());
-    push_line(&mut out, &uri_encode_path(&resource(request)?));
-    for (index, parameter) in request.query.iter().filter(|parameter| parameter.name != "x-oss-signature").enumerate() {
+    push_line(&mut out, head.method.as_str());
+    push_line(&mut out, &uri_encode_path(resource));
+    for (index, parameter) in query.iter().filter(|parameter| parameter.name != "x-oss-signature").enumerate() {
         let value = parameter.value.as_deref().unwrap_or_default();
         let (separator, equals) = (if index == 0 { "" } else { "&" }, if value.is_empty() { "" } else { "=" });
         for piece in [separator, &parameter.name, equals, value] {
@@ -165,13 +175,13 @@ fn canonical_request(request: &Request<'_>, additional_headers: &str) -> Result<
     // oss2 sorts the list in the header by first letters only, but signs it fully sorted.
     let mut additional: Vec<&str> = additional_headers.split_terminator(';').collect();
     additional.sort_unstable();
-    push_headers(&mut out, request.head.headers, |name| {
+    push_headers(&mut out, head.headers, |name| {
         name.starts_with("x-oss-")
             || matches!(name, "content-md5" | "content-type")
             || additional.binary_search(&name).is_ok()
     });
     out.push(b'\n');
     push_line(&mut out, &additional.join(";"));
-    out.extend_from_slice(single_header(request.head.headers, CONTENT_HASH)?.unwrap_or("UNSIGNED-PAYLOAD").as_bytes());
+    out.extend_from_slice(single_header(head.headers, CONTENT_HASH)?.unwrap_or("UNSIGNED-PAYLOAD").as_bytes());
     Ok(out)
 }

@@ -4,10 +4,12 @@ use cairn_types::{BucketName, UnixMillis};
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 
+use crate::address::percent_decode;
 use crate::auth::canonical::{ALGORITHM, CanonicalRequest, SignedHeaders};
 use crate::auth::canonical_v2::StringToSign;
 use crate::auth::date::RequestTime;
 use crate::auth::encoding::{canonical_path, uri_encode};
+use crate::auth::oss::v4 as oss_v4;
 use crate::auth::query_parameters::QueryParameters;
 use crate::auth::scope::Scope;
 use crate::auth::{ChunkChain, SecretKey, SigningKeyCache, v2};
@@ -101,6 +103,37 @@ impl Signer {
         );
         headers.insert(AUTHORIZATION, header_value(&authorization)?);
         Ok(chain)
+    }
+
+    /// Adds OSS's signature V4 to `headers`, which makes the request one of OSS. The path must name the bucket, as
+    /// `/bucket/` or `/bucket/key`. The body stays unsigned.
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`Signer::sign_headers`].
+    pub fn sign_oss_headers(
+        &self,
+        request: UnsignedRequest<'_>,
+        headers: &mut HeaderMap,
+        now: UnixMillis,
+    ) -> Result<(), S3Error> {
+        let date = RequestTime::from_millis(now).to_iso();
+        headers.insert("x-oss-date", header_value(&date)?);
+        if let Some(token) = &self.session_token {
+            headers.insert("x-oss-security-token", header_value(token)?);
+        }
+        let UnsignedRequest { method, path, query } = request;
+        let head =
+            RequestHead { method, authority: None, known_host: None, dialect: Dialect::Oss, path, query, headers };
+        let resource = percent_decode(path).map_err(|_| S3ErrorCode::InvalidURI)?;
+        let canonical = oss_v4::canonical_request(&head, &QueryParameters::parse(query)?, &resource, "")?;
+        let scope = Scope::of_oss(date.get(..8).unwrap_or_default(), &self.region);
+        let key = self.keys.key(&self.access_key, &scope, &self.secret);
+        let signature = key.sign(&oss_v4::string_to_sign(&date, &scope, &canonical));
+        let authorization =
+            format!("{} Credential={}/{}, Signature={signature}", oss_v4::ALGORITHM, self.access_key, scope.as_str());
+        headers.insert(AUTHORIZATION, header_value(&authorization)?);
+        Ok(())
     }
 
     /// Builds the query of a presigned URL. Anyone who uses the URL must send `headers`, which must include `host`.
