@@ -15,6 +15,8 @@ pub struct ModelSettings {
     pub minio_rules: MinioRules,
     /// The addresses of this process's S3 port. Other regions use them, unless the administrator names other endpoints.
     pub own_addresses: Vec<SocketAddr>,
+    /// The setting `website-listen` of this process.
+    pub website_listen: Option<SocketAddr>,
     /// The setting `public-url`.
     pub public_url: Option<String>,
     /// The setting `finish-upgrade-after` of `cairn server`. `None` in a cluster of many processes.
@@ -55,6 +57,7 @@ impl ModelSettings {
             encrypt_all: EncryptAll::default(),
             minio_rules: MinioRules::Off,
             own_addresses: Vec::new(),
+            website_listen: None,
             public_url: None,
             finish_upgrade_after: None,
             lifecycle_day: Self::REAL_DAY,

@@ -9,6 +9,8 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use super::arguments::{api_command, option, required};
 use super::signed_client::SignedClient;
 
+const NO_WEBSITE_PORT: &str = "S3 port only: this gateway has no website port (website-listen)";
+
 pub(super) fn command() -> Command {
     let host = Arg::new("host").value_name("HOST").required(true).help("a host name, such as www.example.org");
     let add = api_command("add", "Makes a host name lead to a bucket, on the website port and on the S3 port").args([
@@ -35,11 +37,15 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         return output.print(&done, |_| format!("domain '{host}' is removed\n"));
     }
     let add = AddDomain { host, bucket: required(matches, "bucket").to_owned(), replace: matches.get_flag("replace") };
-    output.print(&client.call(&add)?, |added| format!("domain '{}' leads to bucket '{}'\n", added.host, added.bucket))
+    output.print(&client.call(&add)?, |added| {
+        let limit = if added.website_port == Some(false) { format!("{NO_WEBSITE_PORT}\n") } else { String::new() };
+        format!("domain '{}' leads to bucket '{}'\n{limit}", added.host, added.bucket)
+    })
 }
 
 fn row(domain: &DomainInfo) -> [String; 3] {
     let state = match domain.state {
+        DomainState::Active if domain.website_port == Some(false) => NO_WEBSITE_PORT,
         DomainState::Active => "active",
         DomainState::BucketDeleted => "the bucket is deleted",
         DomainState::OtherOwner => "another account has the bucket's name",

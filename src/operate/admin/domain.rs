@@ -44,11 +44,15 @@ pub struct DomainInfo {
     /// The canonical id of the account that must own the bucket.
     pub owner: String,
     pub state: DomainState,
+    /// Whether the gateway that answers has a website port. Without one, the domain leads only to the S3 port.
+    #[serde(default)]
+    pub website_port: Option<bool>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Copy)]
 #[serde(rename_all = "kebab-case")]
 pub enum DomainState {
+    /// The domain leads to its bucket. `website_port` says whether a port serves the bucket's website.
     Active,
     /// The domain works again when the same account creates the bucket again.
     BucketDeleted,
@@ -81,7 +85,9 @@ impl Perform for AddDomain {
             Some(_) | None => Ok(()),
         };
         change(by, &self.host, &add).await?;
-        Ok(DomainInfo { host, bucket: domain.bucket, owner: domain.owner.digits, state: DomainState::Active })
+        let Domain { bucket, owner, .. } = domain;
+        let website_port = Some(by.model.settings().website_listen.is_some());
+        Ok(DomainInfo { host, bucket, owner: owner.digits, state: DomainState::Active, website_port })
     }
 }
 
@@ -111,6 +117,7 @@ impl Perform for ListDomains {
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<ListedDomains, AdminError> {
         let (list, _) = by.model.domains().stored().await?;
+        let website_port = Some(by.model.settings().website_listen.is_some());
         let mut domains = Vec::new();
         for (host, Domain { bucket, owner, .. }) in list.by_host {
             let state = match owner_of(by, &bucket).await? {
@@ -118,7 +125,7 @@ impl Perform for ListDomains {
                 Some(_) => DomainState::OtherOwner,
                 None => DomainState::BucketDeleted,
             };
-            domains.push(DomainInfo { host, bucket, owner: owner.digits, state });
+            domains.push(DomainInfo { host, bucket, owner: owner.digits, state, website_port });
         }
         Ok(ListedDomains { domains })
     }

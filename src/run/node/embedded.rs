@@ -373,6 +373,14 @@ fn announce(config: &ServerConfig, data: &[PathBuf], console_url: Option<&str>, 
     let endpoint = format!("{}://{}", scheme(&config.s3.certificates), config.s3.listen);
     let admin = format!("{}://{}", scheme(&config.common.admin_certificates), config.common.admin_listen);
     println!("S3 is served at {endpoint}, the admin API at {admin}");
+    if let Some(address) = config.s3.website_listen {
+        let scheme = scheme(&config.s3.certificates);
+        let hosts = config.s3.website_domains.first().map_or_else(
+            || "under the names of `cairn admin domain add`".to_owned(),
+            |domain| format!("as {scheme}://BUCKET.{domain}:{}", address.port()),
+        );
+        println!("websites are served at {scheme}://{address}, {hosts}");
+    }
     if let Some(url) = console_url {
         println!("the console is at {url}");
     }
