@@ -237,7 +237,7 @@ def test_a_notification_reaches_its_target_and_keeps_unlisted_events(store, s3, 
         assert s3.get_bucket_notification_configuration(Bucket=bucket)["QueueConfigurations"] == [expected]
         delete(console, "notification old")
         assert "QueueConfigurations" not in s3.get_bucket_notification_configuration(Bucket=bucket)
-        change(console, "Add notification", {"Name": "new", "Target": hook.name, "Suffix": ".jpg"})
+        change(console, "Add notification", {"Name": "new", "Target": [f"{hook.name} ({hook.url})"], "Suffix": ".jpg"})
         s3.put_object(Bucket=bucket, Key="cat.jpg")
         assert hook.histories(1) == {"cat.jpg": ["ObjectCreated:Put"]}
 
@@ -281,7 +281,7 @@ def test_awkward_prefixes_survive_the_form_and_the_text(s3, bucket, settings):
     console, prefixes = settings(), [text.replace("\x01", "") for text in AWKWARD_TEXTS]
     for prefix in prefixes:
         typed = re.sub("[\n\r]", lambda found: f"\u2039U+{ord(found[0]):04X}\u203a", prefix)
-        change(console, "Add lifecycle rule", {"Prefix": typed, "Delete objects after (days)": "9"})
+        change(console, "Add lifecycle rule", {"Prefix": typed, "Delete objects after (days)": "9"}, "Due at once")
     change(console, "Edit as text: Lifecycle", {})
     rules = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
     assert [rule["Filter"]["Prefix"] for rule in rules] == prefixes
@@ -305,6 +305,8 @@ def test_every_text_field_takes_awkward_text_or_says_why_not(settings):
 
 def test_each_section_is_denied_or_fails_by_itself(store, tenant, visit):
     console = visit(store, "nowhere", who=tenant.user("ann", allow(["s3:GetBucketVersioning", "s3:GetBucketTagging"])))
+    # Without an answer about the visitor's rights, the page shows every card.
+    console.page.route("**/api/rights", lambda route: route.abort())
     console.page.route(tagging := re.compile("tagging="), lambda route: route.abort())
     console.page.route(
         re.compile("cors="), lambda route: route.fulfill(body="<CORSConfiguration>&#1;</CORSConfiguration>")
@@ -313,7 +315,6 @@ def test_each_section_is_denied_or_fails_by_itself(store, tenant, visit):
     states = {
         "Tags": "does not answer",
         "Lifecycle": "AccessDenied",
-        "Quota": "An administrator sets",
         "Public access": "may be public",
         "CORS": "only as text",
     }

@@ -2,20 +2,14 @@
 
 import { element, text } from "../../lib/xml.js";
 import { badge } from "../../ui/layout.js";
-import { view } from "../../ui/view.js";
 import { search } from "./document.js";
-import { blankRoot, documentSection, singleForm, stateLine } from "./editor.js";
-import { exposureMark, mentionBlock, PUBLIC_GROUP, readExposure } from "./exposure.js";
+import { blankRoot, documentSection, singleForm } from "./editor.js";
+import { mentionBlock, PUBLIC_GROUP } from "./exposure.js";
 import { choiceField, put, switchField, textField } from "./fields.js";
 import { xmlRules } from "./rules.js";
 
 /** @typedef {import("./fields.js").Choices} Choices */
 
-const EXPOSURES = {
-  public: " The policy or the ACL opens this bucket, or a part of it, to everybody.",
-  private: " The bucket is closed to the public. This does not cover share links or the ACLs of single objects.",
-  unknown: " You may not read all of these settings, so the bucket may be public.",
-};
 const BLOCKS = Object.entries({
   BlockPublicPolicy: "Refuse new public policies",
   RestrictPublicBuckets: "Limit a public policy to this account",
@@ -58,17 +52,6 @@ const OSS_PERMISSIONS = {
 function effectOf(group, right) {
   return (group === OSS_GROUP ? OSS_PERMISSIONS : PERMISSIONS)[right] ?? right;
 }
-
-/** @type {import("./editor.js").Section} */
-export const exposure = {
-  title: "Public access",
-  about: "The result of the policy, the public access block and the ACL below.",
-  content: (bucket) =>
-    view({
-      load: (signal) => readExposure(bucket, signal),
-      render: (found) => stateLine([exposureMark(found), EXPOSURES[found]]),
-    }),
-};
 
 export const block = documentSection({
   title: "Public access block",

@@ -1,6 +1,7 @@
 // Deletes a bucket.
 
 import { isError } from "../../api/http.js";
+import { may } from "../../api/rights.js";
 import { s3, s3Xml } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { count } from "../../lib/format.js";
@@ -20,6 +21,7 @@ const NOT_EMPTY =
 export const deletion = {
   title: "Delete bucket",
   about: "Removes the bucket with all its settings.",
+  isShown: (bucket) => may({ action: "s3:DeleteBucket", bucket }),
   content: (bucket) =>
     stateLine(
       "Only an empty bucket can be deleted.",

@@ -9,6 +9,7 @@ import { readable } from "../../lib/json.js";
  * @property {string} text empty if the bucket has no such document
  * @property {Element | null} root also null for JSON, and for XML with a character that browsers refuse
  * @property {Record<string, string | null>} headers the part of the configuration that travels outside its text
+ * @property {boolean} [isOss] whether the text is in OSS's dialect, and must be written back in it
  */
 
 const MINIMUM_SIZE = "x-amz-transition-default-minimum-object-size";

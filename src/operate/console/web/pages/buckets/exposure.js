@@ -27,25 +27,26 @@ export async function readExposure(bucket, signal) {
     { blocker: "IgnorePublicAcls", isOpen: groups?.some((group) => PUBLIC_GROUP.test(group)) },
   ].filter((way) => way.isOpen !== false);
   if (ways.length === 0) return "private";
-  const isOn = await readBlocks(bucket, signal).catch(unlessTransient);
+  const isOn = (await readBlocks(bucket, signal).catch(unlessTransient))?.isOn;
   const left = ways.filter((way) => !isOn?.(way.blocker));
   if (left.length === 0) return "private";
   return isOn && left.some((way) => way.isOpen) ? "public" : "unknown";
 }
 
 /**
- * Returns a function that tells whether a switch is on in the public access block of the bucket or of its account.
+ * Reads the public access blocks of the bucket and of its account. `isOn` tells whether either has a switch on.
  * @param {string} bucket
  * @param {AbortSignal} [signal]
  */
-async function readBlocks(bucket, signal) {
+export async function readBlocks(bucket, signal) {
   const answer = await s3("GET", { bucket, publicAccessBlock: "" }, { signal }).catch((error) => {
     if (!isError(error, "NoSuchPublicAccessBlockConfiguration")) throw error;
     return /** @type {XMLHttpRequest} */ (error.answer);
   });
   const ofAccount = answer.getResponseHeader("x-cairn-account-block")?.split(",") ?? [];
   const root = xmlOf(answer)?.documentElement;
-  return (/** @type {string} */ name) => ofAccount.includes(name) || text(root, name) === "true";
+  const isOn = (/** @type {string} */ name) => ofAccount.includes(name) || text(root, name) === "true";
+  return { root, ofAccount, isOn };
 }
 
 /** @param {Exposure} exposure */
@@ -62,8 +63,8 @@ export function exposureMark(exposure) {
 export function mentionBlock(blocker) {
   return async (refusal, bucket) => {
     if (!(refusal instanceof ApiError) || refusal.code !== "AccessDenied") throw refusal;
-    const isOn = await readBlocks(bucket).catch(() => null);
-    if (isOn?.(blocker)) refusal.message += " (the public access block forbids new public access)";
+    const blocks = await readBlocks(bucket).catch(() => null);
+    if (blocks?.isOn(blocker)) refusal.message += " (the public access block forbids new public access)";
     throw refusal;
   };
 }

@@ -4,7 +4,8 @@ import { LOCK_IS_FINAL } from "../../lib/bucket.js";
 import { count } from "../../lib/format.js";
 import { element, text } from "../../lib/xml.js";
 import { badge } from "../../ui/layout.js";
-import { search } from "./document.js";
+import { notice } from "../../ui/notice.js";
+import { readDocument, search } from "./document.js";
 import { blankRoot, documentSection, singleForm } from "./editor.js";
 import { choiceField, has, keepEmpty, numberField, put, switchField, textField, texts } from "./fields.js";
 import { xmlRules } from "./rules.js";
@@ -18,6 +19,17 @@ export const versioning = documentSection({
   about: "Keeps the old version when an object is replaced or deleted.",
   name: "versioning",
   blank: blankRoot("VersioningConfiguration"),
+  async review(bucket, next) {
+    if (search(next, "Status")[0] !== "Suspended") return null;
+    const rules = await readDocument(bucket, "lifecycle").catch(() => null);
+    const expires = (/** @type {string} */ rule) =>
+      search(rule, "Status")[0] === "Enabled" && search(rule, "Expiration").some((due) => search(due, "Days|Date")[0]);
+    if (rules && !search(rules.text, "Rule").some(expires)) return null;
+    const subject = rules ? "A lifecycle rule expires objects." : "The console cannot read the lifecycle rules.";
+    const effect =
+      "While versioning is suspended, an expiry deletes new objects for good, and does not only hide them.";
+    return notice("warning", `${subject} ${effect}`);
+  },
   show: singleForm({
     note: "Once versioning is on, it can only be suspended. Old versions take space until you or a rule delete them.",
     fields: [choiceField("State", "Status", { Enabled: "On", Suspended: "Suspended" })],

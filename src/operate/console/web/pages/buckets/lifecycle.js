@@ -2,9 +2,11 @@
 
 import { count } from "../../lib/format.js";
 import { all, element, text } from "../../lib/xml.js";
+import { button } from "../../ui/button.js";
 import { search } from "./document.js";
 import { blankRoot, documentSection } from "./editor.js";
 import { choiceField, has, numberField } from "./fields.js";
+import { reviewRules, showTouched } from "./lifecycle-preview.js";
 import { xmlRules } from "./rules.js";
 import { describeRule, nameField, prefixField, statusField } from "./scope.js";
 
@@ -37,11 +39,18 @@ export const lifecycle = documentSection({
     search(document, "Rule")
       .filter(coversBucket)
       .flatMap((rule) => [riskToObjects(rule), riskToOldVersions(rule)]),
+  review: reviewRules,
   show: xmlRules({
     noun: "lifecycle rule",
     none: "Objects stay until somebody deletes them.",
     paths: ["Rule"],
     id: "ID",
+    effect({ bucket, mayChange }, rule) {
+      const label = `Show the objects of lifecycle rule ${text(rule, "ID")}`;
+      return (
+        mayChange && button("", () => showTouched(bucket, text(rule, "ID")), { kind: "quiet", icon: "search", label })
+      );
+    },
     create: () => element("Rule", element("Status", "Enabled"), element("Filter")),
     fields: [
       nameField,

@@ -1,7 +1,11 @@
 // A bucket's policy: its statements in words, and a form for the common ones.
 
+import { may } from "../../api/rights.js";
+import { iam } from "../../api/services.js";
+import { session } from "../../api/session.js";
 import { h } from "../../lib/dom.js";
 import { asFolder, CHANGE, PRIVATE_ACL, statementsOf } from "../../lib/policy.js";
+import { all, text } from "../../lib/xml.js";
 import { edited, input, select } from "../../ui/form.js";
 import { readDocument } from "./document.js";
 import { changeDialog, documentSection, requireConsent } from "./editor.js";
@@ -58,11 +62,12 @@ export const policy = documentSection({
 });
 
 /** @param {import("./editor.js").Editor} editor */
-function add(editor) {
+async function add(editor) {
+  const users = await listUsers();
   const change = (/** @type {Stored} */ current, /** @type {FormData} */ data) => {
     const [who, rights, prefix] = ["who", "rights", "prefix"].map((name) => String(data.get(name)));
     const [arn, keys] = [ownArn(editor.bucket), prefixPattern(current, asFolder(edited(prefix)))];
-    const allow = { Effect: "Allow", Principal: who.trim() === "*" ? "*" : { AWS: who.trim() } };
+    const allow = { Effect: "Allow", Principal: who.trim() === "*" ? "*" : { AWS: principalOf(who.trim(), users) } };
     const objects = {
       ...allow,
       Action: ["s3:GetObject", ...(rights === "write" ? CHANGE : [])],
@@ -79,8 +84,14 @@ function add(editor) {
     input("Who", {
       name: "who",
       required: true,
-      hint: "* for everybody, an account's id, or the ARN of a user or role.",
+      list: "users",
+      hint: "A user's name, * for everybody, an account's id, or the ARN of a user or role.",
     }),
+    h(
+      "datalist",
+      { id: "users" },
+      users.map(({ name }) => h("option", { value: name })),
+    ),
     select("May", { name: "rights" }, [
       ["read", "read objects"],
       ["list", "read and list objects"],
@@ -90,6 +101,24 @@ function add(editor) {
   );
 }
 
+/** Returns the first 1,000 users of the visitor's account, or none if they cannot be listed. */
+async function listUsers() {
+  const isAllowed = await may({ action: "iam:ListUsers" });
+  const listed = isAllowed ? await iam("ListUsers", { MaxItems: 1000 }).catch(() => null) : null;
+  return all(listed, "Users/member").map((user) => ({ name: text(user, "UserName"), arn: text(user, "Arn") }));
+}
+
+/**
+ * Turns a user's name into its ARN. The server refuses the ARN of a missing user.
+ * @param {string} who
+ * @param {{name: string, arn: string}[]} users
+ */
+function principalOf(who, users) {
+  if (/^(arn:.*|\d{12}|[0-9a-f]{64})$/s.test(who)) return who;
+  const user = users.find(({ name }) => name.toLowerCase() === who.toLowerCase());
+  return user?.arn ?? `arn:aws:iam::${session().account_id}:user/${who}`;
+}
+
 /**
  * Offers to drop a deleted account. The server refuses every change while the policy names one.
  * @type {import("./editor.js").Remedy}
@@ -97,8 +126,8 @@ function add(editor) {
 async function remedy(refusal, bucket, sent) {
   const gone = String(refusal).match(/Invalid principal in policy: (.+)/)?.[1];
   if (!gone) return mentionBlock("BlockPublicPolicy")(refusal, bucket, sent);
-  const { text } = await readDocument(bucket, "policy");
-  if (gone === "*" || ![text, String(sent)].every((policy) => namedIn(policy).includes(gone))) throw refusal;
+  const stored = await readDocument(bucket, "policy");
+  if (gone === "*" || ![stored.text, String(sent)].every((policy) => namedIn(policy).includes(gone))) throw refusal;
   await requireConsent(
     { title: "Remove a deleted account from the policy?", submit: "Remove and save" },
     h("p", {}, h("code", { class: "name" }, gone), " no longer exists. A policy that names it cannot be saved."),

@@ -21,9 +21,9 @@ const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
 export const quota = {
   title: "Quota",
   about: "Refuses writes beyond a limit. Old versions and unfinished uploads count too.",
+  isShown: () => Boolean(session().mark),
   content(name) {
     const { mark, namespace } = session();
-    if (!mark) return stateLine("An administrator sets the quota, and can tell you whether this bucket has one.");
     // S3 looks for a plain name in the visitor's namespace, and the admin API in the shared one.
     const bucket = namespace && !name.includes(":") ? `${namespace}:${name}` : name;
     /** @type {import("../../ui/view.js").View} */

@@ -2,22 +2,26 @@
 
 import { h } from "../../lib/dom.js";
 import { count } from "../../lib/format.js";
-import { all, text } from "../../lib/xml.js";
+import { all, element, text } from "../../lib/xml.js";
 import { button } from "../../ui/button.js";
 import { confirmDialog } from "../../ui/dialog.js";
 import { table } from "../../ui/table.js";
 import { changeDialog, draft, save, summary } from "./editor.js";
 import { bind } from "./fields.js";
 
+/** @typedef {import("../../lib/dom.js").Child} Child */
 /** @typedef {import("./editor.js").Editor} Editor */
 /** @typedef {import("./document.js").Stored} Stored */
-/** @typedef {{name: string, words: string, mark?: import("../../lib/dom.js").Child}} Description */
-/** @typedef {Description & {edit?: () => unknown, removal: import("./editor.js").Change}} Row */
+/** @typedef {{name: string, words: string, mark?: Child}} Description */
+/** @typedef {Description & {edit?: () => unknown, effect?: Child, removal: import("./editor.js").Change}} Row */
 /** @typedef {{noun: string, none: string, columns?: [string, string]}} Wording */
 /**
  * @typedef {object} XmlRules
  * @property {string[]} paths where the rules stand. A new one joins the first path.
  * @property {string} [id] the child that identifies a rule
+ * @property {(rule: Element) => boolean} [only] selects the rules of this list, if the document has others too
+ * @property {(root: Element) => Element | ""} [withoutRules] returns the document after its last rule is deleted
+ * @property {(editor: Editor, rule: Element) => Child} [effect] makes a button that shows what a rule does
  * @property {(root: Element) => Element} create
  * @property {(rule: Element) => Description} describe
  * @property {import("./fields.js").Field[]} fields
@@ -35,9 +39,13 @@ export function ruleTable(editor, { noun, none, columns = ["Rule", "Effect"], ro
       { title: `Delete this ${noun}?`, submit: "Delete", action: () => save(editor, row.removal) },
       h("div", {}, h("strong", {}, row.name), h("p", {}, row.words)),
     );
+  const mayDelete = editor.mayChange && (rows.length > 1 || editor.mayRemove);
   const buttons = (/** @type {Row} */ row) => [
-    row.edit && button("", row.edit, { kind: "quiet", icon: "edit", label: `Edit ${noun} ${row.name}` }),
-    button("", () => remove(row), { kind: "quiet", icon: "trash", label: `Delete ${noun} ${row.name}` }),
+    row.effect,
+    editor.mayChange &&
+      row.edit &&
+      button("", row.edit, { kind: "quiet", icon: "edit", label: `Edit ${noun} ${row.name}` }),
+    mayDelete && button("", () => remove(row), { kind: "quiet", icon: "trash", label: `Delete ${noun} ${row.name}` }),
   ];
   return [
     summary(editor, rows.length > 0 ? count(rows.length, noun) : none, button(`Add ${noun}`, add, { icon: "plus" })),
@@ -59,10 +67,12 @@ export function xmlRules(list) {
     const rows = rulesOf(list, draft(editor)).map((rule) => ({
       ...list.describe(rule),
       edit: () => editRule(editor, list, rule),
+      effect: list.effect?.(editor, rule),
       removal: (/** @type {Stored} */ current) => {
         const root = draft(editor, current);
         findRule(list, root, rule).remove();
-        return editor.setting.removal && rulesOf(list, root).length === 0 ? "" : root;
+        if (!editor.setting.removal || rulesOf(list, root).length > 0) return root;
+        return list.withoutRules?.(root) ?? "";
       },
     }));
     return ruleTable(editor, { ...list, rows, add: () => editRule(editor, list) });
@@ -78,7 +88,8 @@ function editRule(editor, list, rule) {
   const { controls, apply } = bind(list.fields, rule ?? list.create(draft(editor)));
   const change = (/** @type {Stored} */ current, /** @type {FormData} */ data) => {
     const root = draft(editor, current);
-    const parent = all(root, list.paths[0].replace(/\/?\w+$/, ""))[0] ?? root;
+    const holder = list.paths[0].replace(/\/?\w+$/, "");
+    const parent = holder ? (all(root, holder)[0] ?? root.appendChild(element(holder))) : root;
     apply(rule ? findRule(list, root, rule) : parent.appendChild(list.create(root)), data);
     return root;
   };
@@ -93,7 +104,7 @@ function editRule(editor, list, rule) {
  * @param {Element} root
  */
 function rulesOf(list, root) {
-  return list.paths.flatMap((path) => all(root, path));
+  return list.paths.flatMap((path) => all(root, path)).filter((rule) => list.only?.(rule) ?? true);
 }
 
 /**

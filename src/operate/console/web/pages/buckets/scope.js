@@ -1,13 +1,16 @@
 // The parts that the rules of lifecycle and replication share: a name, a switch, and the selected objects.
 
+import { fill, h } from "../../lib/dom.js";
 import { size } from "../../lib/format.js";
 import { all, element, text } from "../../lib/xml.js";
+import { button } from "../../ui/button.js";
+import { editable, input } from "../../ui/form.js";
 import { badge } from "../../ui/layout.js";
 import { has, keepEmpty, put, switchField, textField, texts } from "./fields.js";
 
 /** @type {Record<string, (condition: Element) => string | null>} */
 const CONDITIONS = {
-  Prefix: ({ textContent }) => textContent && `under “${textContent}”`,
+  Prefix: ({ textContent }) => textContent && `whose names begin with “${textContent}”`,
   Tag: (tag) => `tagged ${text(tag, "Key")}=${text(tag, "Value")}`,
   ObjectSizeGreaterThan: (bound) => `larger than ${size(Number(bound.textContent))}`,
   ObjectSizeLessThan: (bound) => `smaller than ${size(Number(bound.textContent))}`,
@@ -20,7 +23,7 @@ export const nameField = textField("Name", "ID", { half: true, hint: "Optional."
 export const statusField = switchField("The rule is on", "Status");
 export const prefixField = textField("Prefix", "", {
   half: true,
-  hint: "Empty means the whole bucket.",
+  control: prefixControl,
   parse: keepEmpty,
   read: (rule) => texts(rule, prefixPath(rule)),
   write(rule, values) {
@@ -34,6 +37,31 @@ export const prefixField = textField("Prefix", "", {
     put(rule, prefixPath(rule), values);
   },
 });
+
+/**
+ * Makes the field, which offers a final slash. In a rule, "log" also selects "logo.png".
+ * @type {import("./fields.js").Field["control"]}
+ */
+function prefixControl(name, [value = ""]) {
+  const made = input("Prefix", { name, value: editable(value), hint: "Empty means the whole bucket." });
+  const typed = /** @type {HTMLInputElement} */ (made.querySelector("input"));
+  const hint = /** @type {HTMLElement} */ (made.querySelector(".hint"));
+  const addSlash = () => {
+    typed.value += "/";
+    explain();
+    typed.focus();
+  };
+  const offer = h("div", {}, button("Add the slash", addSlash));
+  const explain = () => {
+    offer.hidden = typed.value === "" || typed.value.endsWith("/");
+    if (!offer.hidden) fill(hint, "Selects every name that begins like this, also outside the folder of this name.");
+    else fill(hint, typed.value ? "Selects this folder, with its subfolders." : "Empty means the whole bucket.");
+  };
+  typed.addEventListener("input", explain);
+  explain();
+  made.append(offer);
+  return made;
+}
 
 /**
  * @param {Element} rule

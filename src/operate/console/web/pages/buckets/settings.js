@@ -7,28 +7,43 @@ import { href } from "../../lib/route.js";
 import { card, empty, pageHead } from "../../ui/layout.js";
 import { View, view } from "../../ui/view.js";
 import { bucketHead } from "../bucket-head.js";
-import { acl, block, exposure, ownership } from "./access.js";
+import { acl, block, ownership } from "./access.js";
 import { deletion } from "./deletion.js";
 import { unlessTransient } from "./exposure.js";
 import { encryption, lock, tags, versioning } from "./general.js";
+import { imageStyles } from "./image-styles.js";
 import { lifecycle } from "./lifecycle.js";
 import { logging } from "./logging.js";
 import { notifications } from "./notifications.js";
 import { policy } from "./policy.js";
+import { publicAccess } from "./public.js";
 import { quota } from "./quota.js";
 import { replication } from "./replication.js";
-import { cors, website } from "./web.js";
+import { cors, referer } from "./web.js";
+import { mirrors, website } from "./website.js";
 
-/** @type {Record<string, import("./editor.js").Section>[]} */
+/** @typedef {Record<string, import("./editor.js").Section>} Group */
+
+/** @type {Group[]} */
 const GROUPS = [
   { versioning, lock, encryption, quota, tags },
-  { access: exposure, policy, block, ownership, acl },
-  { cors, website },
+  { access: publicAccess, policy, block, ownership, acl },
+  { website, cors, referer, mirrors, styles: imageStyles },
   { lifecycle, replication, notifications, logging },
   { delete: deletion },
 ];
-/** The section that a change of another one can outdate. @type {Record<string, string>} */
-const AFFECTS = { policy: "access", block: "access", acl: "access", ownership: "acl", logging: "policy" };
+/** The sections that a change of another one can outdate. @type {Record<string, string[]>} */
+const AFFECTS = {
+  access: ["policy", "block", "website"],
+  policy: ["access", "website"],
+  block: ["access", "website"],
+  acl: ["access", "website"],
+  ownership: ["acl", "website"],
+  website: ["mirrors", "access", "policy", "block"],
+  referer: ["access", "website"],
+  mirrors: ["website"],
+  logging: ["policy"],
+};
 
 /** @param {URLSearchParams} query */
 export function settingsPage(query) {
@@ -38,14 +53,35 @@ export function settingsPage(query) {
   const isMissing = (/** @type {unknown} */ error) => isError(error, 400, 404) || unlessTransient(error);
   const head = bucketHead(bucket, "settings");
   const shown = view({
-    load: (signal) => s3("HEAD", { bucket }, { signal }).then(() => false, isMissing),
-    render: (isGone) =>
-      isGone
-        ? missing("Check the name. Somebody may have deleted the bucket.")
-        : sections(bucket, query.get("section")),
+    load: (signal) =>
+      Promise.all([s3("HEAD", { bucket }, { signal }).then(() => false, isMissing), readableGroups(bucket)]),
+    render([isGone, groups]) {
+      if (isGone) return missing("Check the name. Somebody may have deleted the bucket.");
+      return groups.length > 0 ? sections(bucket, groups, query.get("section")) : nothingReadable(bucket);
+    },
   });
   shown.addEventListener("reloaded", head.renewMark);
   return [head, shown];
+}
+
+/**
+ * @param {string} bucket
+ * @returns {Promise<Group[]>}
+ */
+async function readableGroups(bucket) {
+  const readable = async (/** @type {Group} */ group) => {
+    const shown = await Promise.all(Object.values(group).map((section) => section.isShown(bucket)));
+    return Object.entries(group).filter((_, index) => shown[index]);
+  };
+  const groups = await Promise.all(GROUPS.map(readable));
+  return groups.filter((entries) => entries.length > 0).map((entries) => Object.fromEntries(entries));
+}
+
+/** @param {string} bucket */
+function nothingReadable(bucket) {
+  const action = h("a", { class: "button", href: href("objects", { bucket }) }, "Show the objects");
+  const text = "Your rights do not cover the settings of this bucket. Its owner can change them.";
+  return empty({ icon: "lock", title: "No settings to show", text, action });
 }
 
 /** @param {string} text */
@@ -56,21 +92,24 @@ function missing(text) {
 
 /**
  * @param {string} bucket
+ * @param {Group[]} groups
  * @param {string | null} wanted
  */
-function sections(bucket, wanted) {
+function sections(bucket, groups, wanted) {
   /** @type {Map<string | null, HTMLElement>} */
   const cards = new Map();
-  for (const [id, { title, about, content }] of GROUPS.flatMap((group) => Object.entries(group))) {
+  for (const [id, { title, about, content }] of groups.flatMap((group) => Object.entries(group))) {
     const made = card({ title, text: about }, content(bucket));
     made.tabIndex = -1;
     made.addEventListener("reloaded", () => {
-      const affected = cards.get(AFFECTS[id])?.lastChild;
-      if (affected instanceof View) affected.reload();
+      for (const other of AFFECTS[id] ?? []) {
+        const affected = cards.get(other)?.lastChild;
+        if (affected instanceof View) affected.reload();
+      }
     });
     cards.set(id, made);
   }
-  const links = GROUPS.map((group) =>
+  const links = groups.map((group) =>
     h(
       "div",
       {},

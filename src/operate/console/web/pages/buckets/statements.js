@@ -70,13 +70,15 @@ export function describe(statement) {
   return `${statement.Effect === "Allow" ? "Allows" : "Denies"} ${actions} on ${resources} to ${who}${conditions}.`;
 }
 
+/** @type {(statement: Statement) => boolean} */
+export const isPublic = (statement) => statement.Effect === "Allow" && principalsOf(statement).includes("*");
+
 /**
  * Returns the warnings about rights that replacing a policy may give by surprise.
  * @param {string} before
  * @param {string} next
  */
 export function widenings(before, next) {
-  const isPublic = (/** @type {Statement} */ one) => one.Effect === "Allow" && principalsOf(one).includes("*");
   const opened = onlyIn(next, before).filter(isPublic);
   const lifted = onlyIn(before, next).filter(
     // An ACL can be public too, so a denial that covers strangers always counts.

@@ -194,6 +194,12 @@ function folderActions({ bucket, prefix, versions }) {
     const deleted = await (await import("./delete.js")).deleteEntries(bucket, [{ kind: "folder", key: prefix }]);
     if (deleted) go("objects", { bucket, prefix: deleted === "all" ? parentOf(prefix) : prefix, versions });
   };
+  const publish = async () => {
+    const isChanged = await (await import("../buckets/public-switch.js")).publicDialog(bucket, prefix);
+    // The head's mark "Public" may have changed.
+    if (isChanged) dispatchEvent(new HashChangeEvent("hashchange"));
+  };
+  const policy = ["Get", "Put"].map((verb) => ({ action: `s3:${verb}BucketPolicy`, bucket }));
   const putAnywhere = { ...put, prefix: "" };
   const kind = "quiet";
   const creator = button("New folder", () => newFolder(folder), { kind, icon: "plus" });
@@ -203,6 +209,7 @@ function folderActions({ bucket, prefix, versions }) {
     ifAllowed(put, creator),
     ifAllowed(get, button("Download ZIP", download, { kind, icon: "download" })),
     prefix && [ifAllowed([get, erase, putAnywhere], renamer), ifAllowed([get, putAnywhere], copier)],
+    prefix && ifAllowed(policy, button("Public access", publish, { kind, icon: "globe" })),
     ifAllowed(
       erase,
       button(prefix ? "Delete folder" : "Empty bucket", remove, { kind: "quiet danger", icon: "trash" }),
