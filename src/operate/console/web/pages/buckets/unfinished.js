@@ -65,8 +65,9 @@ async function readPage(bucket, after, signal) {
   const query = { bucket, uploads: "", "encoding-type": "url", "max-uploads": PAGE_UPLOADS, ...after };
   const page = await s3Xml("GET", query, { signal }).catch(async (error) => {
     // A visitor who is confined to one folder sees the uploads of that folder.
-    const own = isError(error, 403) && (await visibleBuckets(signal)).find(({ name }) => name === bucket)?.prefixes;
-    if (!own || own.length !== 1) throw error;
+    if (!isError(error, 403)) throw error;
+    const own = (await visibleBuckets(signal)).find(({ name }) => name === bucket)?.prefixes;
+    if (own?.length !== 1) throw error;
     return s3Xml("GET", { ...query, prefix: own[0] }, { signal });
   });
   const listed = all(page, "Upload").map((upload) => ({
