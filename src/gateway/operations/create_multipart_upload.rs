@@ -16,6 +16,7 @@ use crate::steps::encryption::new_encryption;
 use crate::steps::facts::checksum_form;
 use crate::steps::new_object::{Protection, SentChecksum, new_meta, rights_of_new_object};
 use crate::steps::overwrite;
+use crate::steps::quota::{NewBytes, require_room};
 
 impl Serve for CreateMultipartUpload {
     type Access = DecidedBeforeServing;
@@ -58,6 +59,10 @@ async fn begin(
     create: &CreateMultipartUpload,
 ) -> Result<(UploadId, Option<Encryption>), S3Error> {
     overwrite::check_early(bucket, &create.key, create.settings.overwrite).await?;
+    // A client that announces its size learns of a full quota before it has sent a part.
+    let announced = exchange.facts.parts.headers.get("cairn-upload-bytes");
+    let length = announced.and_then(|value| value.to_str().ok()?.parse().ok());
+    require_room(bucket, &create.key, NewBytes::Upload, length).await?;
     let protection = Protection::checked(exchange, bucket, &create.key, &create.settings, SentChecksum::NoBody).await?;
     let encryption = new_encryption(exchange, bucket, &create.settings.encryption).await?.map(|new| new.row);
     let upload = new_upload(bucket, create, &protection.writer, encryption);

@@ -22,6 +22,8 @@ pub(crate) enum NewBytes<'a> {
     },
     /// More bytes for an existing object.
     Appended(&'a Precondition),
+    /// All parts of an upload that is about to begin.
+    Upload,
 }
 
 /// # Errors
@@ -91,7 +93,7 @@ async fn replaced(
     new: NewBytes<'_>,
 ) -> Result<Amount, ObjectError> {
     let (target, replaces) = match new {
-        NewBytes::Appended(_) => return Ok(Amount::default()),
+        NewBytes::Appended(_) | NewBytes::Upload => return Ok(Amount::default()),
         NewBytes::Version(_) => (LookupTarget::Null, view.versioning_of(&[key]) != VersioningMode::Enabled),
         NewBytes::Part { upload, number } => {
             (LookupTarget::Part(Box::new(PartTarget { upload, number, ..PartTarget::default() })), true)

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::names::escape;
+use super::selection::{Selected, Selection};
 use crate::forward::{read_xml, request, require_success, sign};
 use crate::json::Failure;
 use crate::limits::{ZIP_ENTRIES_MAX, ZIP_NAME_BYTES_MAX, ZIP_RETRY_MAX, ZIP_RETRY_PAUSE, ZIPS_MAX};
@@ -49,9 +50,44 @@ pub(super) struct Folder {
 
 pub(super) struct Listed {
     /// Without the folder's prefix.
-    pub(super) key: String,
+    key: String,
+    /// `None` stands for the key.
+    name: Option<String>,
+    version_id: Option<String>,
     pub(super) size: u64,
     pub(super) modified: UnixMillis,
+}
+
+impl Listed {
+    pub(super) fn name(&self) -> &str {
+        self.name.as_deref().unwrap_or(&self.key)
+    }
+}
+
+/// The entries of one ZIP file, within its limits.
+#[derive(Default)]
+struct Entries {
+    all: Vec<Listed>,
+    name_bytes: usize,
+}
+
+impl Entries {
+    fn add(&mut self, object: Listed) -> Result<(), Failure> {
+        self.name_bytes += escape(object.name()).len();
+        if self.all.len() >= ZIP_ENTRIES_MAX || self.name_bytes > ZIP_NAME_BYTES_MAX {
+            return Err(Failure::invalid(&format!(
+                "A ZIP file holds at most {ZIP_ENTRIES_MAX} objects with {} MiB of names. Download smaller folders, \
+                 or use `aws s3 sync`.",
+                ZIP_NAME_BYTES_MAX >> 20
+            )));
+        }
+        self.all.push(object);
+        Ok(())
+    }
+}
+
+fn time_of(text: &str) -> UnixMillis {
+    parse_iso_date(text).unwrap_or_default()
 }
 
 #[derive(Deserialize)]
@@ -85,38 +121,50 @@ impl Folder {
         self.call.model().context().clock.wall()
     }
 
-    pub(super) async fn list(&self) -> Result<Vec<Listed>, Failure> {
-        let (mut all, mut name_bytes, mut token) = (Vec::new(), 0, None::<String>);
+    /// Returns the selected objects, and all objects in the selected folders.
+    pub(super) async fn list(&self, selection: Selection) -> Result<Vec<Listed>, Failure> {
+        let mut entries = Entries::default();
+        for Selected { key, name, version_id, size, modified } in selection.objects {
+            entries.add(Listed { key, name: Some(name), version_id, size, modified: time_of(&modified) })?;
+        }
+        for folder in selection.folders {
+            self.list_below(&format!("{}{folder}", self.place.key), &mut entries).await?;
+        }
+        Ok(entries.all)
+    }
+
+    async fn list_below(&self, prefix: &str, entries: &mut Entries) -> Result<(), Failure> {
+        let mut token = None::<String>;
         loop {
-            let mut pairs = vec![("list-type", "2"), ("encoding-type", "url"), ("prefix", &self.place.key)];
+            let mut pairs = vec![("list-type", "2"), ("encoding-type", "url"), ("prefix", prefix)];
             pairs.extend(token.as_deref().map(|token| ("continuation-token", token)));
             let page: Page = read_xml(self.get(pairs).await?).await?;
             for Contents { key, size, last_modified } in page.contents {
                 let key = percent_decode(&key).expect("the gateway has encoded the key");
                 let key = String::from_utf8_lossy(&key[self.place.key.len()..]).into_owned();
-                name_bytes += escape(&key).len();
                 // An empty object with the folder's own name only marks the folder.
                 if !key.is_empty() || size > 0 {
-                    all.push(Listed { key, size, modified: parse_iso_date(&last_modified).unwrap_or_default() });
+                    entries.add(Listed {
+                        key,
+                        name: None,
+                        version_id: None,
+                        size,
+                        modified: time_of(&last_modified),
+                    })?;
                 }
-            }
-            if all.len() > ZIP_ENTRIES_MAX || name_bytes > ZIP_NAME_BYTES_MAX {
-                return Err(Failure::invalid(&format!(
-                    "A ZIP file holds at most {ZIP_ENTRIES_MAX} objects with {} MiB of names. Download smaller folders, \
-                     or use `aws s3 sync`.",
-                    ZIP_NAME_BYTES_MAX >> 20
-                )));
             }
             token = page.next_continuation_token;
             if token.is_none() {
-                return Ok(all);
+                return Ok(());
             }
         }
     }
 
     pub(super) async fn read(&self, object: &Listed) -> Result<ResponseBody, Failure> {
         let key = format!("{}{}", self.place.key, object.key);
-        Ok(require_success(self.get(vec![("key", &key)]).await?).await?.into_body())
+        let mut pairs = vec![("key", key.as_str())];
+        pairs.extend(object.version_id.as_deref().map(|id| ("versionId", id)));
+        Ok(require_success(self.get(pairs).await?).await?.into_body())
     }
 
     async fn get<'a>(&'a self, mut pairs: Vec<(&'a str, &'a str)>) -> Result<Response<ResponseBody>, Failure> {

@@ -1,4 +1,5 @@
-//! Sends a folder as a ZIP file, one object after the other. Each listing and each read is a request of the visitor.
+//! Sends a folder or a selection as a ZIP file, one object after the other. Each listing and each read is a request of
+//! the visitor.
 //!
 //! An object that S3 refuses is named in a last entry. Any other failure breaks the download off, so a complete file
 //! never lacks an object in silence.
@@ -6,6 +7,7 @@
 mod folder;
 mod format;
 mod names;
+mod selection;
 
 use std::sync::Arc;
 
@@ -21,6 +23,8 @@ pub(crate) use self::folder::OpenFolders;
 use self::folder::{Folder, Listed};
 use self::format::ZipWriter;
 use self::names::Names;
+use self::selection::Selection;
+pub(crate) use self::selection::form_holder;
 use crate::content::{Intent, disarm};
 use crate::json::{self, Answer, Failure, answer};
 use crate::routes::Called;
@@ -29,7 +33,8 @@ use crate::target::Target;
 
 const REFUSALS_NAME: &str = "NOT-INCLUDED.txt";
 /// The errors that concern one object: it is forbidden, gone or archived, or needs a key.
-const REFUSALS: [&str; 5] = ["AccessDenied", "NoSuchKey", "InvalidObjectState", "InvalidRequest", "KMS."];
+const REFUSALS: [&str; 6] =
+    ["AccessDenied", "NoSuchKey", "NoSuchVersion", "InvalidObjectState", "InvalidRequest", "KMS."];
 
 #[derive(Deserialize)]
 struct Asked {
@@ -37,23 +42,53 @@ struct Asked {
     prefix: String,
 }
 
-/// Returns the URL of a download. Lists the folder first, because the page cannot show the error of a download.
+/// Returns the URL of a folder's download.
 pub(crate) async fn link(call: Called) -> Answer {
     let (session, asked) = (Session::by_proof(&call).await?, json::read::<Asked>(&call).await?);
     let query = form_of(&[("bucket", &asked.bucket), ("prefix", &asked.prefix)]);
-    let objects = Folder::open(Arc::clone(&call), &session, Target::parse(&query)?)?.list().await?;
-    let bytes: u64 = objects.iter().map(|object| object.size).sum();
-    Ok(answer(
-        &json!({"url": session.with_ticket(&format!("api/zip?{query}")), "objects": objects.len(), "bytes": bytes}),
-    ))
+    let folder = Folder::open(Arc::clone(&call), &session, Target::parse(&query)?)?;
+    offer(&folder, Selection::whole_folder(), session.with_ticket(&format!("api/zip?{query}"))).await
+}
+
+/// Returns the URL to which the page posts the same selection again. The query names the bucket and the prefix.
+pub(crate) async fn link_to_selection(call: Called) -> Answer {
+    let session = Session::by_proof(&call).await?;
+    let folder = Folder::open(Arc::clone(&call), &session, Target::parse(call.query())?)?;
+    let (selection, digest) = Selection::read(&call).await?;
+    let url = format!("api/zip/selection?digest={digest}&{}", call.query());
+    offer(&folder, selection, session.with_ticket(&url)).await
+}
+
+/// Lists the objects in advance, because the page cannot show the error of a download.
+async fn offer(folder: &Folder, selection: Selection, url: String) -> Answer {
+    let objects = folder.list(selection).await?;
+    let bytes = objects.iter().map(|object| object.size).fold(0, u64::saturating_add);
+    Ok(answer(&json!({"url": url, "objects": objects.len(), "bytes": bytes})))
 }
 
 pub(crate) async fn download(call: Called) -> Answer {
     let (session, query) = Session::by_ticket(&call).await?;
     let folder = Folder::open(Arc::clone(&call), &session, Target::parse(query)?)?;
-    let (objects, name) = (folder.list().await?, format!("{}.zip", folder.name()));
+    send(folder, Selection::whole_folder()).await
+}
+
+pub(crate) async fn download_selection(call: Called) -> Answer {
+    let (session, query) = Session::by_ticket(&call).await?;
+    let mut target = Target::parse(query)?;
+    let covered = target.take("digest");
+    let folder = Folder::open(Arc::clone(&call), &session, target)?;
+    let (selection, digest) = Selection::read(&call).await?;
+    if covered != Some(digest) {
+        return Err(Failure::denied("This link was made for another selection."));
+    }
+    send(folder, selection).await
+}
+
+async fn send(folder: Folder, selection: Selection) -> Answer {
+    let objects = folder.list(selection).await?;
+    let name = format!("{}.zip", folder.name());
     let download = Download {
-        names: Names::new(objects.iter().map(|object| object.key.as_str())),
+        names: Names::new(objects.iter().map(Listed::name)),
         objects: objects.into_iter(),
         folder,
         writer: Some(ZipWriter::default()),
@@ -88,8 +123,8 @@ impl Download {
             return Ok(Some(writer.end_entry()));
         }
         for object in self.objects.by_ref() {
-            let is_folder = object.size == 0 && object.key.ends_with('/');
-            let name = if is_folder { names::of_folder(&object.key) } else { self.names.of_file(&object.key) };
+            let is_folder = object.size == 0 && object.name().ends_with('/');
+            let name = if is_folder { names::of_folder(object.name()) } else { self.names.of_file(object.name()) };
             match self.folder.read(&object).await {
                 Ok(body) => {
                     let size = http_body::Body::size_hint(&body).lower();
