@@ -120,7 +120,7 @@ export function templateFields(label, identities, templates) {
     Object.values(templates).some(({ asks }) => asks.includes(controlOf(field).name)),
   );
   const chosen = () => controlOf(choice).value;
-  const hint = h("p", { class: "hint", role: "status" });
+  const hint = h("p", { class: "hint", "aria-live": "polite" });
   const onchange = () => {
     fill(hint, templates[chosen()].hint);
     for (const field of fields) field.hidden = !templates[chosen()].asks.includes(controlOf(field).name);

@@ -68,7 +68,11 @@ function contents(visit) {
   return view({
     load: (signal) => scan.begin(orderOf(address.sort), signal),
     render: () => folderList(visit, nothingAt(address)),
-    denied: (error) => problem(error, adviceAt(address)),
+    denied: (error) =>
+      view({
+        load: async (signal) => (await import("../buckets/way-in.js")).wayIn(address, signal),
+        render: (way) => way ?? problem(error, adviceAt(address)),
+      }),
   });
 }
 
