@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 
 from harness.accounts import admin_cli
 from harness.console import AWKWARD_TEXTS
-from harness.console_access import act, enter, press, refused, show, take_secret, text_of
+from harness.console_access import act, enter, make_key, press, refused, show, take_secret, text_of
 from harness.identity import BUILT_IN, allow, code_of, deny, policy
 from harness.waiting import wait_until
 
@@ -115,8 +115,7 @@ def test_a_user_gets_and_loses_keys_policies_and_groups_and_is_deleted(manage, t
     console = manage("user", "ann")
     expect(console.card("Summary")).to_contain_text("aws/AmazonS3FullAccess")
     expect(console.card("Inline policies")).to_contain_text("own")
-    console.click("Create key")
-    second = take_secret(console)
+    second = make_key(console)
     act(console, f"Disable {first.access_key}", "Disable key")
     assert key_states(tenant, "ann") == {first.access_key: "Inactive", second.access_key: "Active"}
     console.click(f"Enable {first.access_key}")
@@ -254,8 +253,7 @@ def test_an_account_is_created_disabled_enabled_and_deleted_by_its_name(visit, o
     console.sees("Account Sales EU")
     console.click("Keys")
     console.sees("In the namespace eu")
-    console.click("Create key")
-    assert take_secret(console).client(own_server).list_buckets()["Owner"]["DisplayName"] == "Sales EU"
+    assert make_key(console).client(own_server).list_buckets()["Owner"]["DisplayName"] == "Sales EU"
     console.click("Accounts")
     console.click("Delete Sales EU")
     console.field("Type “Sales EU” to confirm").fill("Sales")
@@ -278,8 +276,7 @@ def test_a_user_who_may_list_nothing_replaces_the_key_of_the_sign_in(visit, tena
     show(console, "access?account=root")
     console.sees("This is another account")
     console.click("Access")
-    console.click("Create key")
-    new = take_secret(console)
+    new = make_key(console)
     for verb, answer in [("Delete", "Cancel"), ("Disable", "Disable key")]:
         console.click(f"{verb} {old.access_key}")
         console.sees("You signed in with this key")

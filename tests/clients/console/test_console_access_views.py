@@ -71,12 +71,12 @@ def test_access_looks_right_when_empty_and_in_its_dialogs(visit, tenant):
     console.submit("Create user")
     console.sees("Copy the secret key now")
     console.examine("access-secret")
-    ann = take_secret(console)
+    take_secret(console)
     console.click("Policies")
     console.click("Create policy")
     console.examine("access-create-policy")
-    denied = visit(tenant.store, "access", who=ann)
-    denied.sees("iam:ListAccessKeys")
+    denied = visit(tenant.store, "access", who=tenant.user("bob"))
+    denied.sees("You may not see these keys.Ask an administrator")
     denied.examine("access-denied")
 
 

@@ -48,5 +48,14 @@ def take_secret(console: Console) -> Keys:
     return keys
 
 
+def make_key(console: Console, name: str = "", expires: str | None = None) -> Keys:
+    console.click("Create key")
+    console.field("Name").fill(name)
+    if expires:
+        console.field("Expires").select_option(label=expires)
+    console.submit("Create key")
+    return take_secret(console)
+
+
 def text_of(console: Console, label: str) -> str | None:
     return console.front.get_by_role("group", name=label, exact=True).text_content()

@@ -167,9 +167,7 @@ impl Call<'_> {
                 history = Some(self.store.use_history().await?);
             }
         }
-        self.xml
-            .close()
-            .optional("CallerKeyExpiration", self.caller.key_expires().map(|end| end.to_string()).as_deref());
+        self.xml.close();
         Ok(history)
     }
 

@@ -36,7 +36,10 @@ export function accountsPage(identities) {
   /** @type {View} */
   const shown = view({ load: () => listAll("account"), render });
   const create = () => createAccount().finally(() => shown.reload());
-  return [listHead(identities, "Accounts", session().mark && createButton("account", create)), shown];
+  return [
+    listHead(identities, "Accounts", session().mark && !session().key_expires && createButton("account", create)),
+    shown,
+  ];
 }
 
 /** @param {Account} account */

@@ -1,5 +1,6 @@
 // The editor of policies, inline policies and trust policies. Only the server judges a document.
 
+import { may } from "../../api/rights.js";
 import { fill, h } from "../../lib/dom.js";
 import { readable } from "../../lib/json.js";
 import { button } from "../../ui/button.js";
@@ -7,6 +8,7 @@ import { formDialog } from "../../ui/dialog.js";
 import { form, textArea } from "../../ui/form.js";
 import { source } from "../../ui/layout.js";
 import { announce, problem, toast } from "../../ui/notice.js";
+import { isPlainVisitor } from "./identities.js";
 import { controlOf, muted, nameField } from "./parts.js";
 import { POLICY_TEMPLATES, templateFields } from "./templates.js";
 
@@ -33,11 +35,12 @@ export async function documentDialog(identities, { title, purpose, templates = P
 }
 
 /**
- * Edits a stored document whose text has just been read. A viewer gets only the text.
+ * Edits a stored document whose text has just been read. A visitor who may not save it gets only the text.
  * @param {Identities} identities
- * @param {{stored: Stored, text: string, templates?: Templates, onSaved?: () => void}} parts
+ * @param {{stored: Stored, text: string, action: string, templates?: Templates, onSaved?: () => void}} parts
+ *   `action` is the action of IAM that saves the document
  */
-export function editor(identities, { stored, text, templates = POLICY_TEMPLATES, onSaved }) {
+export function editor(identities, { stored, text, action: saving, templates = POLICY_TEMPLATES, onSaved }) {
   const value = readable(text);
   if (!identities.mayChange) return source("Document", value);
   const rows = Math.min(Math.max(value.split("\n").length + 2, 10), 28);
@@ -61,12 +64,16 @@ export function editor(identities, { stored, text, templates = POLICY_TEMPLATES,
     toast("Saved the policy.");
     onSaved?.();
   };
-  return form(
+  const made = form(
     { submit: "Save", action },
     h("details", {}, h("summary", {}, "Start from a template"), picker.element),
     area,
     theirs,
   );
+  if (isPlainVisitor()) {
+    may({ action: `iam:${saving}` }).then((isAllowed) => isAllowed || made.replaceWith(source("Document", value)));
+  }
+  return made;
 }
 
 /**

@@ -5,7 +5,7 @@ import { indented } from "../../lib/json.js";
 import { edited, form, input, select, textArea } from "../../ui/form.js";
 import { card, source } from "../../ui/layout.js";
 import { notice } from "../../ui/notice.js";
-import { controlOf, muted, suggesting } from "./parts.js";
+import { controlOf, ifIamAllows, muted, suggesting } from "./parts.js";
 
 /** @import {Values} from "../../ui/form.js" */
 /** @import {Holder, Identities, Kind} from "./identities.js" */
@@ -50,7 +50,8 @@ export function explainCard(identities, holder) {
   });
   const more = h("details", {}, h("summary", {}, "Conditions"), conditions);
   const head = { title: `May this ${holder?.kind ?? "user"} do that?`, text: identities.notes.explain };
-  return card(head, form({ submit: "Check", action }, h("div", { class: "fields" }, fields), more), answer);
+  const question = form({ submit: "Check", action }, h("div", { class: "fields" }, fields), more);
+  return ifIamAllows("SimulatePrincipalPolicy", card(head, question, answer));
 }
 
 /** @param {Identities} identities */

@@ -9,7 +9,8 @@ import { card } from "../../ui/layout.js";
 import { view } from "../../ui/view.js";
 import { BUILT_IN } from "./documents.js";
 import { documentDialog, editor } from "./editor.js";
-import { filteredTable, linkTo, muted, report, rowButton } from "./parts.js";
+import { filteredTable, hideIfUseless, ifIamAllows, linkTo, muted, offered, report, rowButton } from "./parts.js";
+import { WORDS } from "./through-iam.js";
 
 /** @import {Child} from "../../lib/dom.js" */
 /** @import {View} from "../../ui/view.js" */
@@ -18,6 +19,7 @@ import { filteredTable, linkTo, muted, report, rowButton } from "./parts.js";
 /**
  * @typedef {object} Relation
  * @property {Record<"title" | "field" | "add" | "remove", string>} words
+ * @property {Record<"list" | "add" | "remove", string>} actions of IAM
  * @property {Kind | "policy"} kind of the listed names
  * @property {() => Promise<string[]>} present
  * @property {() => Promise<string[]>} candidates
@@ -32,6 +34,7 @@ export function membershipCard(identities, holder) {
     words: isUser
       ? { title: "Groups", field: "Group", add: "Add to group", remove: "Leave" }
       : { title: "Members", field: "User", add: "Add member", remove: "Remove" },
+    actions: { list: isUser ? "ListGroupsForUser" : "GetGroup", add: "AddUserToGroup", remove: "RemoveUserFromGroup" },
     kind,
     present: () => identities.memberships(holder),
     candidates: async () => (await identities.list(kind)).map((one) => one.name),
@@ -42,8 +45,10 @@ export function membershipCard(identities, holder) {
 
 /** @type {Card} */
 export function attachedCard(identities, holder) {
+  const word = WORDS[holder.kind];
   return relationCard(identities, holder, {
     words: { title: "Attached policies", field: "Policy", add: "Attach policy", remove: "Detach" },
+    actions: { list: `ListAttached${word}Policies`, add: `Attach${word}Policy`, remove: `Detach${word}Policy` },
     kind: "policy",
     present: () => identities.attached(holder),
     candidates: async () => [...(await identities.policies()).map((one) => one.name), ...BUILT_IN.keys()],
@@ -59,9 +64,15 @@ export function inlineCard(identities, holder) {
     const text = "To read or change them, sign in with a key of this account.";
     return card({ title, text }, namesView(title, { load, label: (name) => name, buttons: () => false }));
   }
+  const word = WORDS[holder.kind];
   const edit = async (/** @type {string} */ name) => {
     const stored = inline(holder, name);
-    const content = editor(identities, { stored, text: await stored.read(), onSaved: () => dialog.close() });
+    const content = editor(identities, {
+      stored,
+      text: await stored.read(),
+      action: `Put${word}Policy`,
+      onSaved: () => dialog.close(),
+    });
     const dialog = showDialog({ title: `Inline policy ${name}`, wide: true }, content);
   };
   const remove = (/** @type {string} */ name) =>
@@ -79,18 +90,25 @@ export function inlineCard(identities, holder) {
     load,
     label: (name) => name,
     buttons: (name) => [
-      rowButton("Edit", { name }, () => edit(name)),
-      rowButton("Delete", { name }, () => report(shown, `Deleted ${name}.`, remove(name))),
+      ifIamAllows(
+        `Get${word}Policy`,
+        rowButton("Edit", { name }, () => edit(name)),
+      ),
+      ifIamAllows(
+        `Delete${word}Policy`,
+        rowButton("Delete", { name }, () => report(shown, `Deleted ${name}.`, remove(name))),
+      ),
     ],
   });
   const add = () =>
     report(shown, "Added the policy.", documentDialog(identities, { title: "Add inline policy", create }));
-  return card({ title, actions: button("Add inline policy", add, { icon: "plus" }) }, shown);
+  const actions = ifIamAllows(`Put${word}Policy`, button("Add inline policy", add, { icon: "plus" }));
+  return hideIfUseless([`List${word}Policies`, `Put${word}Policy`], card({ title, actions }, shown));
 }
 
 /** @type {(identities: Identities, holder: Holder, relation: Relation) => Child} */
 function relationCard(identities, holder, relation) {
-  const { words, kind, present, set } = relation;
+  const { words, actions, kind, present, set } = relation;
   const changed = `Changed the ${words.title.toLowerCase()} of ${holder.name}.`;
   const remove = (/** @type {string} */ name) =>
     confirmDialog(
@@ -102,10 +120,15 @@ function relationCard(identities, holder, relation) {
     load: present,
     label: (name) => linkTo(identities, kind, name),
     buttons: (name) =>
-      identities.mayChange && rowButton(words.remove, { name }, () => report(shown, changed, remove(name))),
+      offered(
+        identities,
+        actions.remove,
+        rowButton(words.remove, { name }, () => report(shown, changed, remove(name))),
+      ),
   });
   const add = button(words.add, () => report(shown, changed, askToAdd(relation)), { icon: "plus" });
-  return card({ title: words.title, actions: identities.mayChange && add }, shown);
+  const made = card({ title: words.title, actions: offered(identities, actions.add, add) }, shown);
+  return hideIfUseless([actions.list, actions.add], made);
 }
 
 /** @param {Relation} relation */

@@ -15,8 +15,9 @@ import { editor } from "./editor.js";
 import { explainCard } from "./explain.js";
 import { attachedCard, inlineCard, membershipCard } from "./grants.js";
 import { keysCard } from "./keys.js";
-import { detailHead, linkTo, muted, report } from "./parts.js";
+import { detailHead, linkTo, muted, offered, report } from "./parts.js";
 import { TRUST_TEMPLATES } from "./templates.js";
+import { WORDS } from "./through-iam.js";
 
 /** @import {Child} from "../../lib/dom.js" */
 /** @import {Values} from "../../ui/form.js" */
@@ -56,10 +57,19 @@ function summaryCard(identities, holder, details) {
   const { kind } = holder;
   const { arn, created, boundary, disabled, mark } = details;
   const actions = identities.mayChange && [
-    kind === "role" && button("End sessions", () => endSessions(identities, holder)),
+    kind === "role" &&
+      offered(
+        identities,
+        "PutRolePolicy",
+        button("End sessions", () => endSessions(identities, holder)),
+      ),
     // The visitor would lose the right to finish halfway.
     !isVisitor(identities, holder) &&
-      button(`Delete ${kind}`, () => askToRemove(identities, holder), { kind: "danger" }),
+      offered(
+        identities,
+        `Delete${WORDS[kind]}`,
+        button(`Delete ${kind}`, () => askToRemove(identities, holder), { kind: "danger" }),
+      ),
   ];
   const noMark = session().mark ? "None" : "Only administrators see it.";
   const markHint = h(
@@ -92,7 +102,11 @@ function trustCard(identities, role) {
   const stored = identities.trust(role);
   return card(
     { title: "Trust policy", text: "Says who may assume the role. A change does not end running sessions." },
-    view({ load: stored.read, render: (text) => editor(identities, { stored, text, templates: TRUST_TEMPLATES }) }),
+    view({
+      load: stored.read,
+      render: (text) =>
+        editor(identities, { stored, text, templates: TRUST_TEMPLATES, action: "UpdateAssumeRolePolicy" }),
+    }),
   );
 }
 
@@ -111,7 +125,7 @@ function longestSession(identities, role) {
   return [
     shown,
     " ",
-    identities.mayChange && button("Change", change, { kind: "quiet", label: "Change longest session" }),
+    offered(identities, "UpdateRole", button("Change", change, { kind: "quiet", label: "Change longest session" })),
   ];
 }
 
@@ -166,7 +180,7 @@ function askToRemove(identities, holder) {
 async function removeWithParts(identities, holder) {
   const { kind, name } = holder;
   if (kind === "user") {
-    for (const key of await identities.keys(name)) await identities.removeKey(key, name);
+    for (const key of (await identities.keys(name)).keys) await identities.removeKey(key, name);
   } else if (kind === "group") {
     for (const user of await identities.memberships(holder)) await identities.setMember({ user, group: name }, false);
   }

@@ -7,8 +7,9 @@ import { badge, empty } from "../../ui/layout.js";
 import { view } from "../../ui/view.js";
 import { createUser } from "./create-user.js";
 import { documentDialog } from "./editor.js";
-import { CREATED, createButton, filteredTable, linkTo, listHead, muted, nameField, TITLES } from "./parts.js";
+import { CREATED, createButton, filteredTable, linkTo, listHead, muted, nameField, offered, TITLES } from "./parts.js";
 import { TRUST_TEMPLATES } from "./templates.js";
+import { WORDS } from "./through-iam.js";
 
 /** @import {Details, Identities, Kind} from "./identities.js" */
 /** @typedef {import("../../ui/table.js").Column<Details>} Column */
@@ -36,7 +37,10 @@ export function holdersPage(identities, kind) {
     const name = await (kind === "group" ? createGroup : createRole)(identities);
     if (name) go(`access-${kind}`, { account: identities.account, name });
   };
-  return [listHead(identities, TITLES[kind], createButton(kind, create)), shown];
+  return [
+    listHead(identities, TITLES[kind], offered(identities, `Create${WORDS[kind]}`, createButton(kind, create))),
+    shown,
+  ];
 }
 
 /** @type {(identities: Identities, kind: Kind, sample: Details) => Column[]} */

@@ -19,8 +19,22 @@ import { throughIam } from "./through-iam.js";
  * @property {"admin" | "viewer"} [mark]
  * @property {number} [session_seconds_max]
  */
-/** @typedef {{access_key: string, state: string, created: string, service_account?: boolean, expires?: string}} Key */
-/** @typedef {{access_key: string, secret_key: string}} KeyPair */
+/**
+ * @typedef {object} Key
+ * @property {string} access_key
+ * @property {string} state
+ * @property {string} created
+ * @property {string} [name]
+ * @property {boolean} [service_account]
+ * @property {string} [expires]
+ * @property {boolean} [expired]
+ * @property {string} [last_used]
+ * @property {boolean} [never_used] without this and `last_used`, the last use is unknown
+ */
+/** @typedef {"All" | "ServiceAccounts" | ""} Reach the keys to which a right applies */
+/** @typedef {Record<"create" | "update" | "delete" | "lastUse", Reach>} KeyRights */
+/** @typedef {{name?: string, expires?: string}} KeyTerms */
+/** @typedef {{access_key: string, secret_key: string} & KeyTerms} KeyPair */
 /** @typedef {{read: () => Promise<string>, write: (text: string) => Change, note?: string}} Stored a document */
 /** @typedef {{action: string, resource: string, context: string[][]}} Question */
 /** @typedef {{allowed: boolean, reason: string, statement?: Promise<string | undefined>}} Verdict */
@@ -47,8 +61,9 @@ import { throughIam } from "./through-iam.js";
  * @property {(role: string) => Stored} trust
  * @property {(role: string, seconds: number) => Change} setLongestSession
  * @property {(role: string) => Change} endSessions
- * @property {(user?: string) => Promise<Key[]>} keys
- * @property {(user?: string) => Promise<KeyPair>} createKey
+ * @property {(user?: string) => Promise<{keys: Key[], rights: KeyRights}>} keys
+ * @property {(user?: string, terms?: KeyTerms) => Promise<KeyPair>} createKey
+ *   without an expiry, the key lasts as long as the visitor's own
  * @property {(key: Key, isActive: boolean, user?: string) => Change} setKeyState
  * @property {(key: Key, user?: string) => Change} removeKey
  * @property {() => Promise<{name: string, created: string}[]>} policies without the built-in ones
@@ -72,4 +87,9 @@ export function identitiesOf(account) {
 /** Returns whether the visitor has signed in with a key of the account itself. */
 export function isOwner() {
   return /^arn:aws:iam::\d+:root$/.test(session().arn);
+}
+
+/** Returns whether the visitor has only the rights that policies grant. */
+export function isPlainVisitor() {
+  return !session().mark && !isOwner();
 }

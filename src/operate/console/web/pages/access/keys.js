@@ -1,38 +1,46 @@
-// The access keys of a user, of an account, or of the visitor.
+// The tab of the access keys, and the card with the keys of one user or account.
 
 import { admin } from "../../api/services.js";
 import { session } from "../../api/session.js";
-import { h } from "../../lib/dom.js";
+import { fill, h } from "../../lib/dom.js";
 import { time } from "../../lib/format.js";
 import { button } from "../../ui/button.js";
-import { confirmDialog } from "../../ui/dialog.js";
-import { badge, card, facts } from "../../ui/layout.js";
-import { notice, problem } from "../../ui/notice.js";
-import { table } from "../../ui/table.js";
+import { card, facts } from "../../ui/layout.js";
+import { messageOf, notice } from "../../ui/notice.js";
 import { view } from "../../ui/view.js";
 import { accountCard } from "./accounts.js";
+import { allKeysCard } from "./all-keys.js";
+import { createKey } from "./create-key.js";
 import { shortName } from "./documents.js";
-import { isOwner } from "./identities.js";
-import { CREATED, listHead, muted, report, rowButton, stateBadge } from "./parts.js";
-import { showSecret } from "./secret.js";
+import { isOwner, isPlainVisitor } from "./identities.js";
+import { keyTable } from "./key-table.js";
+import { createButton, ifIamAllows, listHead, MY_KEYS, muted } from "./parts.js";
 
 /** @import {View} from "../../ui/view.js" */
-/** @import {Identities, Key} from "./identities.js" */
+/** @import {Identities} from "./identities.js" */
 
 const TEXTS = {
   user: "Two keys can be active at a time, so that one can replace the other.",
   account: "These keys may do everything in the account. Give people and programs the key of a user instead.",
 };
-const OWN_KEY = "You signed in with this key. Your sign-in will end, and you will need another key to come back.";
+const OF_MINIO = "Your new keys are service accounts, as on MinIO. They have your rights, but cannot manage keys here.";
+const NO_KEYS =
+  "You signed in through a role or a directory, which have no access keys. Programs get temporary keys from STS. " +
+  "If you also have a user, sign in as that user without a role to manage its keys.";
 
 /** @param {Identities} identities */
 export function keysPage(identities) {
+  if (!session().mark) return [listHead(identities, isPlainVisitor() ? MY_KEYS : "Keys"), ownCards(identities)];
+  const actions = h("span");
   const load = () => admin("account/show", { account: identities.account || session().account_id });
-  const render = (/** @type {import("./accounts.js").Account} */ account) => [
-    keysCard(identities, { kind: "account", name: account.display_name }),
-    accountCard(account),
-  ];
-  return [listHead(identities, "Keys"), session().mark ? view({ load, render }) : ownCards(identities)];
+  const render = (/** @type {import("./accounts.js").Account} */ account) => {
+    const { element, shown } = allKeysCard(identities, identities.account ? account : undefined);
+    const { display_name: name, administrator } = account;
+    const create = () => createKey(identities, { kind: "account", name, administrator }).finally(() => shown.reload());
+    fill(actions, createButton("key", create));
+    return [element, accountCard(account)];
+  };
+  return [listHead(identities, "Keys", actions), view({ load, render })];
 }
 
 /** @param {Identities} identities */
@@ -45,76 +53,50 @@ function ownCards(identities) {
   ]);
   const keys = access_key
     ? keysCard(identities, isOwner() ? { kind: "account", name: account_name } : { kind: "user", name: shortName(arn) })
-    : notice("info", "You signed in through a role or a directory, so you have no access keys of your own.");
+    : notice("info", NO_KEYS);
   return [keys, card({ title: "Your sign-in" }, signIn)];
 }
 
 /**
  * @param {Identities} identities
- * @param {Parameters<typeof showSecret>[1]} owner
+ * @param {import("./create-key.js").Owner} owner
  */
 export function keysCard(identities, owner) {
-  const user = owner.kind === "user" ? owner.name : undefined;
-  const keysTable = (/** @type {Key[]} */ keys) =>
-    table("Access keys", keys, [
-      { title: "Access key", cell: keyName },
-      {
-        title: "State",
-        kind: "short",
-        cell: (key) =>
-          Date.parse(key.expires ?? "") < Date.now() ? badge("Expired", "warning") : stateBadge(key.state),
-      },
-      CREATED,
-      {
-        title: "Actions",
-        kind: "actions",
-        cell: (key) => identities.mayChange && keyButtons(identities, { key, user, shown }),
-      },
-    ]);
+  const user_name = owner.kind === "user" ? owner.name : undefined;
+  const actions = h("span");
+  // A key may exist although its answer was lost.
+  const create = () => createKey(identities, owner).finally(() => void shown.reload());
+  const creator = button("Create key", create, { icon: "plus" });
+  const about = h("span", {}, TEXTS[owner.kind]);
   /** @type {View} */
   const shown = view({
-    load: () => identities.keys(user),
-    render: (keys) => (keys.length > 0 ? keysTable(keys) : muted("No access keys yet.")),
-    denied: (error) => problem(error, "Ask an administrator for a policy such as “Manage own access keys”."),
+    load: () => identities.keys(user_name),
+    render({ keys, rights }) {
+      if (!rights.create) creator.remove();
+      else if (!creator.isConnected) fill(actions, creator);
+      fill(about, rights.create === "ServiceAccounts" ? OF_MINIO : TEXTS[owner.kind]);
+      const rows = keys.map((key) => ({ ...key, user_name }));
+      return [
+        keys.length > 0 ? keyTable(rows, { identities, rights, shown }) : muted("No access keys yet."),
+        !rights.create && identities.mayChange && whomToAsk("You may not create keys."),
+      ];
+    },
+    denied(error) {
+      if (messageOf(error).includes("IAM takes only")) {
+        return notice(
+          "info",
+          "You signed in with a service account. To manage keys, sign in with the key of its owner.",
+        );
+      }
+      fill(actions, ifIamAllows("CreateAccessKey", button("Create key", create, { icon: "plus" })));
+      return whomToAsk("You may not see these keys.");
+    },
   });
-  // A key may exist although its answer was lost.
-  const create = async () => showSecret(await identities.createKey(user).finally(() => void shown.reload()), owner);
-  const actions = identities.mayChange && button("Create key", create, { icon: "plus" });
-  return card({ title: "Access keys", text: TEXTS[owner.kind], actions }, shown);
+  return card({ title: "Access keys", text: about, actions }, shown);
 }
 
-/** @param {Key} key */
-function keyName(key) {
-  return h(
-    "span",
-    { class: "row" },
-    h("code", {}, key.access_key),
-    key.access_key === session().access_key && badge("This sign-in", "info"),
-    key.service_account && badge("Service account"),
-    key.expires && h("span", { class: "hint" }, `until ${time(key.expires)}`),
-  );
-}
-
-/**
- * @param {Identities} identities
- * @param {{key: Key, user?: string, shown: View}} parts
- */
-function keyButtons(identities, { key, user, shown }) {
-  const name = key.access_key;
-  /** @type {(verb: string, action: () => unknown, effect: string) => HTMLElement} */
-  const asking = (verb, action, effect) =>
-    rowButton(verb, { name }, () => {
-      const asked = confirmDialog(
-        { title: `${verb} key ${name}?`, submit: `${verb} key`, action },
-        name === session().access_key && notice("warning", OWN_KEY),
-        h("p", {}, `Programs, sign-ins and share links that use this key stop working ${effect}.`),
-      );
-      return report(shown, `${verb}d ${name}.`, asked);
-    });
-  return [
-    key.state === "active"
-      ? asking("Disable", () => identities.setKeyState(key, false, user), "until it is enabled again")
-      : rowButton("Enable", { name }, () => report(shown, `Enabled ${name}.`, identities.setKeyState(key, true, user))),
-    asking("Delete", () => identities.removeKey(key, user), "for good"),
-  ];
+/** @param {string} headline */
+function whomToAsk(headline) {
+  const advice = `Ask an administrator of the account ${session().account_name} for a key, or for the policy “Manage own access keys”.`;
+  return notice("info", h("strong", {}, headline), h("p", {}, advice));
 }

@@ -1,13 +1,12 @@
 // The pages of Access. Each takes `account`, and the page of one user, group, role or policy also takes `name`.
 
-import { session } from "../../api/session.js";
 import { h } from "../../lib/dom.js";
 import { href } from "../../lib/route.js";
 import { empty, pageHead } from "../../ui/layout.js";
 import { accountsPage } from "./accounts.js";
 import { holderPage } from "./holder.js";
 import { holdersPage } from "./holders.js";
-import { identitiesOf, isOwner } from "./identities.js";
+import { identitiesOf, isPlainVisitor } from "./identities.js";
 import { keysPage } from "./keys.js";
 import { policiesPage } from "./policies.js";
 import { policyPage } from "./policy.js";
@@ -16,7 +15,7 @@ import { policyPage } from "./policy.js";
 
 export const ACCESS_PAGES = {
   // Most users may list nothing, so they begin with their own keys.
-  access: page((identities) => (session().mark || isOwner() ? holdersPage(identities, "user") : keysPage(identities))),
+  access: page((identities) => (isPlainVisitor() ? keysPage(identities) : holdersPage(identities, "user"))),
   "access-users": page((identities) => holdersPage(identities, "user")),
   "access-groups": page((identities) => holdersPage(identities, "group")),
   "access-roles": page((identities) => holdersPage(identities, "role")),

@@ -1,5 +1,6 @@
 // The heads, links, lists and fields that the pages of Access share.
 
+import { ifAllowed, may } from "../../api/rights.js";
 import { session } from "../../api/session.js";
 import { fill, h } from "../../lib/dom.js";
 import { count, time } from "../../lib/format.js";
@@ -9,6 +10,7 @@ import { input } from "../../ui/form.js";
 import { badge, pageHead } from "../../ui/layout.js";
 import { toast } from "../../ui/notice.js";
 import { table } from "../../ui/table.js";
+import { isPlainVisitor } from "./identities.js";
 
 /** @import {Child} from "../../lib/dom.js" */
 /** @import {Identities, Kind} from "./identities.js" */
@@ -16,6 +18,7 @@ import { table } from "../../ui/table.js";
 export const TITLES = { user: "Users", group: "Groups", role: "Roles", policy: "Policies" };
 /** @type {import("../../ui/table.js").Column<{created: string}>} */
 export const CREATED = { title: "Created", kind: "number", cell: (row) => time(row.created) };
+export const MY_KEYS = "My keys";
 /** A shorter list needs no filter. */
 const FILTERED_ROWS_MIN = 10;
 
@@ -25,7 +28,8 @@ const FILTERED_ROWS_MIN = 10;
  * @param {Child} [actions] a viewer does not get them
  */
 export function listHead({ account, mayChange }, open, actions) {
-  const labels = [...Object.values(TITLES), "Keys", ...(session().mark ? ["Accounts"] : [])];
+  const lists = Object.values(TITLES);
+  const labels = isPlainVisitor() ? [MY_KEYS, ...lists] : [...lists, "Keys", ...(session().mark ? ["Accounts"] : [])];
   const tabs = labels.map((label) => ({ ...listPlace(label, { account }), current: label === open }));
   const name = h("strong", {}, account || session().account_name);
   const text = open === "Accounts" ? "All accounts of the cluster" : ["Account ", name];
@@ -36,6 +40,10 @@ export function listHead({ account, mayChange }, open, actions) {
     marks: !mayChange && badge("Read only"),
     actions: mayChange && actions,
   });
+  for (const tab of isPlainVisitor() ? head.querySelectorAll("a") : []) {
+    const label = tab.textContent;
+    if (label !== open && lists.includes(label)) ifAllowed({ action: `iam:List${label}` }, tab);
+  }
   document.title = `${open} · ${document.title}`;
   head.classList.add("access-head");
   return head;
@@ -52,7 +60,7 @@ export function detailHead({ account }, { kind, name }) {
 
 /** @type {(label: string, query: {account: string}) => import("../../ui/layout.js").Place} */
 function listPlace(label, query) {
-  return { label, href: href(`access-${label.toLowerCase()}`, query) };
+  return { label, href: href(`access-${label === MY_KEYS ? "keys" : label.toLowerCase()}`, query) };
 }
 
 /** @type {(identities: Identities, kind: Kind | "policy", name: string) => HTMLElement} */
@@ -85,6 +93,34 @@ export function filteredTable(label, rows, columns) {
  */
 export function rowButton(verb, { name }, action) {
   return button(verb, action, { kind: verb === "Delete" ? "quiet danger" : "quiet", label: `${verb} ${name}` });
+}
+
+/**
+ * Returns a control that changes something, unless the visitor is certain to be denied.
+ * @param {Identities} identities
+ * @param {string} action of IAM, such as "DeleteUser"
+ * @param {HTMLElement} control
+ */
+export function offered({ mayChange }, action, control) {
+  return mayChange && ifIamAllows(action, control);
+}
+
+/**
+ * Returns a card, which stays out of sight if each of IAM's `actions` is certain to be denied.
+ * @type {(actions: string[], card: HTMLElement) => HTMLElement}
+ */
+export function hideIfUseless(actions, card) {
+  if (!isPlainVisitor()) return card;
+  card.classList.add("not-allowed");
+  Promise.all(actions.map((action) => may({ action: `iam:${action}` }))).then((answers) =>
+    card.classList.toggle("not-allowed", !answers.includes(true)),
+  );
+  return card;
+}
+
+/** @type {(action: string, element: HTMLElement) => HTMLElement} */
+export function ifIamAllows(action, element) {
+  return isPlainVisitor() ? ifAllowed({ action: `iam:${action}` }, element) : element;
 }
 
 /** @type {(noun: string, action: () => unknown) => HTMLElement} */

@@ -6,7 +6,7 @@ import { card, empty } from "../../ui/layout.js";
 import { view } from "../../ui/view.js";
 import { BUILT_IN } from "./documents.js";
 import { documentDialog } from "./editor.js";
-import { CREATED, createButton, filteredTable, linkTo, listHead, muted } from "./parts.js";
+import { CREATED, createButton, filteredTable, linkTo, listHead, muted, offered } from "./parts.js";
 
 /** @param {import("./identities.js").Identities} identities */
 export function policiesPage(identities) {
@@ -32,5 +32,9 @@ export function policiesPage(identities) {
     });
     if (name) go("access-policy", { account: identities.account, name });
   };
-  return [listHead(identities, "Policies", createButton("policy", create)), own, builtIn];
+  return [
+    listHead(identities, "Policies", offered(identities, "CreatePolicy", createButton("policy", create))),
+    own,
+    builtIn,
+  ];
 }

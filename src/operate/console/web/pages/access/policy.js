@@ -9,7 +9,7 @@ import { view } from "../../ui/view.js";
 import { builtInText } from "./documents.js";
 import { editor } from "./editor.js";
 import { explainCard } from "./explain.js";
-import { detailHead, filteredTable, linkTo, muted, report } from "./parts.js";
+import { detailHead, filteredTable, ifIamAllows, linkTo, muted, offered, report } from "./parts.js";
 
 /** @typedef {(identities: import("./identities.js").Identities, name: string) => import("../../lib/dom.js").Child} Part */
 
@@ -23,16 +23,19 @@ export function policyPage(identities, name) {
       document,
       h("div", { class: "stack" }, holdersCard(identities, name), explainCard(identities)),
     );
-  const head = { title: "Policy", actions: identities.mayChange && deleteButton(identities, name) };
+  const head = { title: "Policy", actions: offered(identities, "DeletePolicy", deleteButton(identities, name)) };
   return [
     detailHead(identities, { kind: "policy", name }),
     builtIn
       ? around(card({ title: "Policy", text: "A built-in policy cannot be changed." }, source("Document", builtIn)))
-      : view({ load: stored.read, render: (text) => around(card(head, editor(identities, { stored, text }))) }),
+      : view({
+          load: stored.read,
+          render: (text) => around(card(head, editor(identities, { stored, text, action: "CreatePolicyVersion" }))),
+        }),
   ];
 }
 
-/** @type {Part} */
+/** @type {(...parameters: Parameters<Part>) => HTMLElement} */
 function deleteButton(identities, name) {
   const list = { reload: () => go("access-policies", { account: identities.account }) };
   const ask = () =>
@@ -55,5 +58,5 @@ function holdersCard(identities, name) {
           ])
         : muted("No user, group or role. Attach the policy on the page of one."),
   });
-  return card({ title: "Attached to" }, shown);
+  return ifIamAllows("ListEntitiesForPolicy", card({ title: "Attached to" }, shown));
 }

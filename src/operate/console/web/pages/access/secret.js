@@ -1,7 +1,9 @@
 // Shows a new secret once, with settings for clients. The secret lives only in this dialog.
 
 import { session } from "../../api/session.js";
+import { ENDPOINT_IS_A_GUESS, s3Endpoint } from "../../lib/addresses.js";
 import { h } from "../../lib/dom.js";
+import { time } from "../../lib/format.js";
 import { button, copyButton } from "../../ui/button.js";
 import { showDialog } from "../../ui/dialog.js";
 import { input } from "../../ui/form.js";
@@ -11,15 +13,13 @@ import { controlOf, muted } from "./parts.js";
 
 /** @import {KeyPair} from "./identities.js" */
 
-const GUESS = "The endpoint is a guess from this page's address. An administrator can set public-url to the right one.";
-
 /**
  * @param {KeyPair} pair
  * @param {{kind: "user" | "account", name: string}} owner
  */
 export function showSecret(pair, owner) {
-  const { public_url, s3_has_tls, s3_port, region } = session();
-  const endpoint = public_url ?? `${s3_has_tls ? "https" : "http"}://${location.hostname}:${s3_port}`;
+  const { public_url, region } = session();
+  const endpoint = s3Endpoint();
   const aws = [
     "[profile cairn]",
     `endpoint_url = ${endpoint}`,
@@ -41,11 +41,17 @@ export function showSecret(pair, owner) {
   const dialog = showDialog(
     { title: `New key of ${owner.kind} ${owner.name}`, wide: true },
     notice("warning", h("strong", {}, "Copy the secret key now."), " Cairn never shows it again."),
+    h(
+      "p",
+      {},
+      pair.name ? ["The key ", h("strong", { class: "name" }, pair.name)] : "The key",
+      pair.expires ? ` works until ${time(pair.expires)}.` : " does not expire.",
+    ),
     keyField({ label: "Access key", value: pair.access_key }),
     keyField({ label: "Secret key", value: pair.secret_key, autofocus: true }),
     settings("AWS CLI", aws, { file: "~/.aws/config", command: "aws --profile cairn s3 ls s3://BUCKET" }),
     settings("rclone", rclone, { file: "~/.config/rclone/rclone.conf", command: "rclone ls cairn:BUCKET" }),
-    muted(!public_url && `${GUESS} `, "The AWS CLI reads endpoint_url since its versions 1.29 and 2.13."),
+    muted(!public_url && `${ENDPOINT_IS_A_GUESS} `, "The AWS CLI reads endpoint_url since its versions 1.29 and 2.13."),
     h(
       "div",
       {},

@@ -58,8 +58,9 @@ export function throughAdmin(account, inline) {
     }),
     setLongestSession: (name, session_seconds_max) => changeRole(name, { session_seconds_max }),
     endSessions: (name) => call("role/revoke", { name }),
-    keys: async (user) => (await call("key/list", { user })).keys,
-    createKey: (user) => call("key/create", { user }),
+    keys: async (user) => ({ keys: (await call("key/list", { user })).keys, rights: adminKeyRights() }),
+    createKey: (user, { name, expires } = {}) =>
+      call("key/create", { user, name: name || undefined, expires: expires ?? session().key_expires ?? undefined }),
     setKeyState: ({ access_key }, isActive) =>
       admin("key/set-state", { access_key, state: isActive ? "active" : "disabled" }),
     removeKey: ({ access_key }) => admin("key/delete", { access_key }),
@@ -80,6 +81,12 @@ export function throughAdmin(account, inline) {
     },
   };
   return identities;
+}
+
+/** @returns {import("./identities.js").KeyRights} */
+export function adminKeyRights() {
+  const reach = session().mark === "admin" ? "All" : "";
+  return { create: reach, update: reach, delete: reach, lastUse: "All" };
 }
 
 /**

@@ -8,11 +8,13 @@ import { BUILT_IN, policyText, shortName } from "./documents.js";
 import { strip } from "./strip.js";
 
 /** @import {Query} from "../../lib/route.js" */
-/** @import {Holder, Identities, Kind} from "./identities.js" */
+/** @import {Holder, Identities, Kind, Reach} from "./identities.js" */
 
-const WORDS = { user: "User", group: "Group", role: "Role" };
+export const WORDS = { user: "User", group: "Group", role: "Role" };
 /** The name under which AWS's console stores the same policy. */
 const REVOCATION = "AWSRevokeOlderSessions";
+/** Asks for the names, expiries and rights that AWS's calls on keys lack. */
+const EXTENDED = { Extended: "true" };
 const NOTES = {
   explain:
     "Considers only saved policies, groups and the boundary. Ignores a bucket's policy, ACLs, trust and session " +
@@ -44,19 +46,11 @@ export function throughIam() {
     }),
     setLongestSession: (RoleName, MaxSessionDuration) => iam("UpdateRole", { RoleName, MaxSessionDuration }),
     endSessions,
-    keys: async (UserName) =>
-      (await members("ListAccessKeys", { UserName })).map((key) => ({
-        access_key: text(key, "AccessKeyId"),
-        state: text(key, "Status") === "Active" ? "active" : "disabled",
-        created: text(key, "CreateDate"),
-      })),
-    async createKey(UserName) {
-      const [key] = all(await iam("CreateAccessKey", { UserName }), "AccessKey");
-      return { access_key: text(key, "AccessKeyId"), secret_key: text(key, "SecretAccessKey") };
-    },
-    setKeyState: (key, isActive, UserName) =>
-      iam("UpdateAccessKey", { UserName, AccessKeyId: key.access_key, Status: isActive ? "Active" : "Inactive" }),
-    removeKey: (key, UserName) => iam("DeleteAccessKey", { UserName, AccessKeyId: key.access_key }),
+    keys,
+    createKey,
+    setKeyState: ({ access_key: AccessKeyId }, isActive, UserName) =>
+      iam("UpdateAccessKey", { ...EXTENDED, UserName, AccessKeyId, Status: isActive ? "Active" : "Inactive" }),
+    removeKey: (key, UserName) => iam("DeleteAccessKey", { ...EXTENDED, UserName, AccessKeyId: key.access_key }),
     policies,
     policy,
     async holdersOf(name) {
@@ -70,6 +64,38 @@ export function throughIam() {
 /** @type {Identities["show"]} */
 async function show(holder) {
   return detailsOf(all(await iam(...about(holder, "Get*")), WORDS[holder.kind])[0]);
+}
+
+/** @type {Identities["keys"]} */
+async function keys(UserName) {
+  const pages = await pagesOf("ListAccessKeys", { ...EXTENDED, UserName });
+  const reach = (/** @type {string} */ name) => /** @type {Reach} */ (text(pages[0], `Rights/${name}`));
+  return {
+    keys: pages.flatMap((page) => all(page, "AccessKeyMetadata/member")).map(keyOf),
+    rights: { create: reach("Create"), update: reach("Update"), delete: reach("Delete"), lastUse: reach("LastUsed") },
+  };
+}
+
+/** @param {Element} entry */
+function keyOf(entry) {
+  return {
+    access_key: text(entry, "AccessKeyId"),
+    state: text(entry, "Status") === "Active" ? "active" : "disabled",
+    created: text(entry, "CreateDate"),
+    name: text(entry, "Name"),
+    service_account: text(entry, "ServiceAccount") === "true",
+    expires: text(entry, "Expiration"),
+    expired: text(entry, "Expired") === "true",
+    last_used: text(entry, "LastUsedDate"),
+    never_used: text(entry, "NeverUsed") === "true",
+  };
+}
+
+/** @type {Identities["createKey"]} */
+async function createKey(UserName, { name, expires } = {}) {
+  const asked = { ...EXTENDED, UserName, Name: name, Expiration: expires ?? session().key_expires };
+  const [entry] = all(await iam("CreateAccessKey", asked), "AccessKey");
+  return { ...keyOf(entry), secret_key: text(entry, "SecretAccessKey") };
 }
 
 /** @type {Identities["memberships"]} */
@@ -232,10 +258,16 @@ function about({ kind, name }, action, more = {}) {
  * @param {Query} [parameters]
  */
 async function members(action, parameters) {
+  const pages = await pagesOf(action, parameters);
+  return pages.flatMap((page) => [...page.children]).flatMap((list) => all(list, "member"));
+}
+
+/** @type {(action: string, parameters?: Query) => Promise<Element[]>} */
+async function pagesOf(action, parameters) {
   const found = [];
   for (let marker = ""; ; ) {
     const page = await iam(action, { ...parameters, MaxItems: 1000, Marker: marker || null });
-    found.push(...[...page.children].flatMap((list) => all(list, "member")));
+    found.push(page);
     marker = text(page, "Marker");
     if (!marker) return found;
   }
