@@ -69,7 +69,6 @@ def test_a_newcomer_uploads_restores_shares_and_makes_a_reader_by_keyboard(own_s
     assert s3.get_object(Bucket="photos", Key="trip/notes.txt")["Body"].read() == b"first"
 
     press(console.button("Share"))
-    press(console.button("Create link"))
     assert Visitor(console.field("Link").input_value()).send("GET", "").data == b"first"
     console.page.keyboard.press("Escape")
 

@@ -53,9 +53,9 @@ def test_an_object_looks_right_and_is_shared_for_as_long_as_the_dialog_says(stor
     assert downloaded(console, "Download") == ("dusk.png", picture)
 
     console.click("Share")
-    console.field("Valid for").select_option(label="7 days")
+    expect(console.field("Link")).to_have_value(re.compile("X-Amz-Expires=86400"))
     with console.page.expect_response("**/links/share") as made:
-        console.click("Create link")
+        console.field("Valid for").select_option(label="7 days")
     url, end = console.field("Link").input_value(), datetime.fromisoformat(made.value.json()["expires"])
     assert "X-Amz-Expires=604800" in url
     console.sees(re.compile(f"Valid until {end.day} {end:%b}.* {end:%Y, %H:%M}"))
@@ -184,6 +184,9 @@ def test_an_archived_object_is_restored(archive, own_server, visit):
     console.click("Download")
     console.sees("InvalidObjectState")
     console.submit("Close")
+    console.click("Edit metadata")
+    console.sees("Restore it first")
+    console.submit("Close")
     console.click("Restore")
     archive.daemon.process.send_signal(signal.SIGSTOP)
     console.submit("Restore")
@@ -194,6 +197,11 @@ def test_an_archived_object_is_restored(archive, own_server, visit):
     console.click("Check again")
     expect(fact(console, "Restore")).to_have_text(re.compile(r"Readable until \d"))
     console.sees("frozen words")
+    console.click("Edit metadata")
+    console.sees("leaves the archive")
+    console.field("Content type").fill("text/plain")
+    console.submit("Save")
+    assert [s3.head_object(**at)[name] for name in ("ContentType", "StorageClass")] == ["text/plain", "GLACIER"]
 
 
 def test_an_object_with_a_customer_key_is_explained_and_can_be_deleted(store, s3, bucket, visit):

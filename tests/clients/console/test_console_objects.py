@@ -142,8 +142,10 @@ def test_a_user_with_one_prefix_opens_it_without_any_error(store, tenant, visit)
     expect(names(console)).to_have_text(["note"])
     expect(alerts).to_have_count(0)
     console.click("note")
-    for text in ("dear diary", "You may not read the tags", "You may not list versions", "You may not read this"):
+    for text in ("dear diary", "You may not read the tags"):
         console.sees(text)
+    for title in ("Versions", "Lock"):
+        expect(console.card(title)).to_be_hidden()
     expect(alerts).to_have_count(0)
     for view, message in {
         object_view(tenant.bucket, "file"): "AccessDenied",

@@ -3,16 +3,16 @@
 import io
 import re
 import wave
-import zlib
 
 from playwright.sync_api import expect
 
 from harness.console_objects import (
     downloaded,
     fact,
-    object_view,
+    folder_view,
     png,
 )
+from harness.console_previews import is_red, red_pdf, show
 from harness.waiting import wait_until
 
 SCRIPT = "console.log('has run'); localStorage.ran = 1"
@@ -27,15 +27,6 @@ DOWNLOADED = {
     "two.png": ("image/png, text/html", HTML),
 }
 OPENED = {"false.png": ("image/png", SVG), "false.mp4": ("video/mp4", HTML), "false.pdf": ("application/pdf", HTML)}
-PDF = b"""%PDF-1.4
-1 0 obj <</Type/Catalog/Pages 2 0 R>> endobj
-2 0 obj <</Type/Pages/Kids[3 0 R]/Count 1>> endobj
-3 0 obj <</Type/Page/Parent 2 0 R/MediaBox[0 0 600 600]/Contents 4 0 R>> endobj
-4 0 obj <</Length 25>> stream
-1 0 0 rg 0 0 600 600 re f
-endstream endobj
-trailer <</Root 1 0 R>>
-%%EOF"""
 MAKE_LINKS = """async (asked) => {
     const { link } = await import("./web/api/services.js");
     return [(await link("object", asked)).url, (await link("share", { ...asked, seconds: 600 })).url];
@@ -57,13 +48,6 @@ def second_of_silence():
         sound.setparams((1, 2, 8_000, 0, "NONE", ""))
         sound.writeframes(bytes(16_000))
     return file.getvalue()
-
-
-def show(console, s3, bucket, key, **stored):
-    s3.put_object(Bucket=bucket, Key=key, **stored)
-    console.open(object_view(bucket, key))
-    expect(fact(console, "Key")).to_have_text(key)
-    return console.card("Preview")
 
 
 def test_media_are_shown_by_their_type_or_their_extension(store, s3, bucket, visit):
@@ -92,20 +76,104 @@ def test_only_the_first_mib_of_a_text_is_shown(store, s3, bucket, visit):
     assert preview.locator("pre").text_content() == first[:-1]
 
 
-def test_a_pdf_opens_in_its_own_tab(store, s3, bucket, visit):
+def test_arrows_and_buttons_walk_through_a_folder_and_back_returns_to_the_list(store, s3, bucket, visit):
+    bodies = {"a.png": png(30, 20), "b.wav": second_of_silence(), "c.csv": b"n\n1\n", "d.pdf": red_pdf(), "e": b"end"}
+    for name, body in bodies.items():
+        s3.put_object(Bucket=bucket, Key=f"trip/{name}", Body=body)
+    console = visit(store, folder_view(bucket, "trip/"))
+    page, listed = console.page, console.page.url
+
+    def arrives(name):
+        expect(fact(console, "Key")).to_have_text(f"trip/{name}")
+
+    def stays_despite_an_arrow():
+        before = page.url
+        page.keyboard.press("ArrowRight")
+        assert page.evaluate("new Promise(requestAnimationFrame).then(() => location.href)") == before
+
+    console.click("a.png")
+    arrives("a.png")
+    expect(console.button("Previous object")).to_be_disabled()
+    page.keyboard.press("ArrowRight")
+    arrives("b.wav")
+    page.locator("audio").focus()
+    stays_despite_an_arrow()
+    console.click("Next object")
+    arrives("c.csv")
+    expect(console.button("Next object")).to_be_focused()
+    console.field("Query").focus()
+    stays_despite_an_arrow()
+    console.click("Share")
+    console.button("Copy link").focus()
+    stays_despite_an_arrow()
+    console.submit("Close")
+    page.keyboard.press("ArrowRight")
+    arrives("d.pdf")
+    middle_of_red_pdf(console)
+    page.keyboard.press("ArrowRight")
+    arrives("e")
+    expect(console.button("Next object")).to_be_disabled()
+    page.keyboard.press("ArrowLeft")
+    arrives("d.pdf")
+    page.evaluate("history.back()")
+    expect(page).to_have_url(listed)
+
+
+def middle_of_red_pdf(console):
+    box = console.card("Preview").locator("iframe").bounding_box()
+    middle = (box["x"] + box["width"] / 2, box["y"] + 250)
+    wait_until(lambda: is_red(console.page, *middle), "Chromium's viewer has drawn the red page", 30)
+    return middle
+
+
+def test_a_pdf_shows_in_the_page_and_in_its_own_tab_whatever_its_type(store, s3, bucket, visit):
     console = visit(store)
-    show(console, s3, bucket, "paper.pdf", Body=PDF, ContentType="application/pdf")
+    show(console, s3, bucket, "paper", Body=red_pdf(), ContentType="text/html")
+    middle_of_red_pdf(console)
     with console.context.expect_page() as opened:
         console.click("Open PDF")
-    tab = opened.value
+    wait_until(lambda: is_red(opened.value, 800, 400), "the tab shows the red page", 30)
+    opened.value.close()
+    console.examine("object-pdf")
 
-    def is_red_in_the_middle():
-        pixel = tab.screenshot(clip={"x": 800, "y": 400, "width": 1, "height": 1}, caret="initial")
-        chunks = re.finditer(b"(....)IDAT", pixel, re.DOTALL)
-        row = zlib.decompress(b"".join(pixel[chunk.end() :][: int.from_bytes(chunk[1])] for chunk in chunks))
-        return row[1:4] == bytes((255, 0, 0))
 
-    wait_until(is_red_in_the_middle, "Chromium's viewer has drawn the red page", 15)
+def test_nothing_in_the_frame_of_a_pdf_runs_in_the_console_or_frames_it(store, s3, bucket, visit):
+    console, said, asked = visit(store), [], []
+    page = console.page
+    console.context.on("console", lambda message: said.append(message.text))
+    page.on("dialog", lambda dialog: (asked.append(dialog.message), dialog.dismiss()))
+    script = "app.alert([typeof localStorage, typeof document, typeof fetch].join())"
+    show(console, s3, bucket, "script.pdf", Body=red_pdf(script, f"javascript:{SCRIPT}"))
+    page.mouse.click(*middle_of_red_pdf(console))
+    wait_until(lambda: page.title() and asked, "the script has run in the viewer")
+    assert asked == ["undefined,undefined,undefined"]
+
+    def holds_only_the_viewer():
+        frame = page.locator("iframe")
+        wait_until(lambda: frame.evaluate("(one) => one.contentDocument.URL != 'about:blank'"), "the frame has loaded")
+        found = frame.evaluate("({contentDocument: inner}) => [inner.contentType, inner.scripts.length]")
+        assert found == ["application/pdf", 0]
+
+    for kind, body in {"text/html": HTML, "image/svg+xml": SVG}.items():
+        show(console, s3, bucket, f"{kind}/both.pdf", Body=f"%PDF-1.4\n{body}", ContentType=kind)
+        holds_only_the_viewer()
+
+        def replace_first(route, kind=kind, body=body):
+            s3.put_object(Bucket=bucket, Key=f"{kind}/swapped.pdf", Body=body, ContentType=kind)
+            route.continue_()
+
+        page.route(re.compile(r"api/object\?"), replace_first, times=1)
+        show(console, s3, bucket, f"{kind}/swapped.pdf", Body=red_pdf(), ContentType="application/pdf")
+        holds_only_the_viewer()
+        assert s3.get_object(Bucket=bucket, Key=f"{kind}/swapped.pdf")["Body"].read() == body.encode()
+    assert "has run" not in said and page.evaluate("localStorage.ran") is None
+
+    # A page on the S3 port gets the cookie sent. Even with the ticket, it can frame neither the PDF nor the console.
+    tab = console.context.new_page()
+    for url in (page.locator("iframe").get_attribute("src"), console.url):
+        s3.put_object(Bucket=bucket, Key="framer", Body=f'<iframe src="{url}"></iframe>', ContentType="text/html")
+        with tab.expect_console_message(lambda message: "frame-ancestors" in message.text):
+            tab.goto(s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "framer"}))
 
 
 def test_no_hostile_object_runs_in_a_preview_or_at_its_links(store, s3, bucket, visit):
@@ -114,7 +182,7 @@ def test_no_hostile_object_runs_in_a_preview_or_at_its_links(store, s3, bucket, 
     tab = console.context.new_page()
     for key, (kind, body) in (DOWNLOADED | OPENED).items():
         preview = show(console, s3, bucket, key, Body=body.encode(), ContentType=kind, ContentDisposition="inline")
-        expect(preview).to_contain_text("Open PDF" if kind == "application/pdf" else body)
+        expect(preview).to_contain_text(body)
         own, shared = console.page.evaluate(MAKE_LINKS, {"bucket": bucket, "key": key})
         for url in (own, shared):
             if key in DOWNLOADED or (url == shared and kind != "image/png"):

@@ -81,7 +81,6 @@ def test_a_file_is_uploaded_downloaded_and_shared_below_a_path_of_nginx(visit, c
         assert download.value.path().read_bytes() == body
 
         console.click("Share")
-        console.click("Create link")
         link = console.field("Link").input_value()
         assert link.startswith(f"{proxy.console_url}share/")
         assert stranger_at(proxy).send("GET", link).data == body

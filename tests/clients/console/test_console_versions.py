@@ -34,7 +34,6 @@ def test_an_old_version_is_shown_downloaded_made_current_and_deleted(store, s3, 
     console.click(old)
     expect(picture).to_have_js_property("naturalWidth", 30)
     console.click("Share")
-    console.click("Create link")
     assert console.context.request.get(console.field("Link").input_value()).body() == png(30, 20)
     console.submit("Close")
     console.click("Show the current version")

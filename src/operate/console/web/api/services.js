@@ -61,7 +61,7 @@ export async function admin(operation, parameters, options) {
 /**
  * Makes a link. Those to an object or a folder work only in this browser, until the sign-in ends.
  * @param {"object" | "folder" | "share"} kind
- * @param {{bucket: string, key?: string, prefix?: string, version_id?: string, save?: boolean,
+ * @param {{bucket: string, key?: string, prefix?: string, version_id?: string, save?: boolean, pdf?: boolean,
  *   etag?: string, seconds?: number}} asked
  * @returns {Promise<{url: string, expires?: string, objects?: number, bytes?: number}>}
  */

@@ -1,7 +1,9 @@
 // Shows the headers of an object in plain words.
 
+import { ifAllowed } from "../../api/rights.js";
 import { h } from "../../lib/dom.js";
 import { count, size, time, UNKNOWN } from "../../lib/format.js";
+import { button } from "../../ui/button.js";
 import { card, facts } from "../../ui/layout.js";
 import { headersBelow } from "./stored.js";
 
@@ -24,6 +26,7 @@ export function detailsCard({ key }, head) {
   /** @type {Fact[]} */
   const all = [
     ["Key", h("span", { class: "name" }, key)],
+    ["Kind", head["x-cairn-symlink"] && "Symlink. Size and content are those of its target."],
     ["Size", Number.isNaN(bytes) ? UNKNOWN : [size(bytes), bytes >= 1024 && ` (${count(bytes, "byte")})`]],
     ["Modified", time(head["last-modified"])],
     ["Version", code(head["x-amz-version-id"])],
@@ -42,12 +45,21 @@ export function detailsCard({ key }, head) {
   return card({ title: "Details" }, facts(all.filter(([, value]) => value)));
 }
 
-/** @param {Head} head */
-export function metadataCard(head) {
+/**
+ * @param {import("./stored.js").Place} place
+ * @param {Head} head
+ * @param {() => unknown} reload loads the page's data again
+ */
+export function metadataCard(place, head, reload) {
+  const edit = async () => (await (await import("./edit-metadata.js")).editMetadata(place, head)) && reload();
+  // An old version cannot change.
+  const actions =
+    !place.versionId &&
+    ifAllowed({ action: "s3:PutObject", ...place }, button("Edit metadata", edit, { kind: "quiet" }));
   const pairs = [...headersBelow(head, "x-cairn-stored-"), ...headersBelow(head, "x-amz-meta-")];
   const missing = Number(head["x-amz-missing-meta"]);
   return card(
-    { title: "Metadata" },
+    { title: "Metadata", actions },
     facts(pairs.map(([name, value]) => [name, decoded(value)])),
     missing > 0 && h("p", { class: "hint" }, `S3 leaves out ${count(missing, "value")} with invalid UTF-8.`),
   );
@@ -67,7 +79,7 @@ function expiryIn(header) {
  * Reads a header as UTF-8. S3 sends metadata other than ASCII as words of RFC 2047.
  * @param {string} value
  */
-function decoded(value) {
+export function decoded(value) {
   const words = /=\?UTF-8\?B\?((?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?)\?= ?/g;
   const bytes = value.replace(words, (_, word) => atob(word));
   return new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));

@@ -1,6 +1,7 @@
 // Shows and changes the retention and the legal hold of a version.
 
 import { isError } from "../../api/http.js";
+import { ifAllowed } from "../../api/rights.js";
 import { s3, s3Xml } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { time } from "../../lib/format.js";
@@ -24,6 +25,7 @@ export function lockCard(place) {
   const shown = view({
     load: (signal) => Promise.all([read(place, "retention", signal), read(place, "legal-hold", signal)]),
     render: ([retained, held]) => {
+      made.hidden = !!retained.isHidden && !!held.isHidden;
       if (retained.isOff || held.isOff) return h("p", { class: "muted" }, "Object lock is off for this bucket.");
       const retention = { mode: text(retained.root, "Mode"), until: text(retained.root, "RetainUntilDate") };
       const isHeld = text(held.root, "Status") === "ON";
@@ -36,13 +38,22 @@ export function lockCard(place) {
         h(
           "div",
           { class: "row" },
-          !retained.isHidden && button("Change retention", () => editRetention(place, retention).then(reload)),
-          !held.isHidden && button(holdAction(isHeld), () => switchHold(place, isHeld).then(reload)),
+          !retained.isHidden &&
+            ifAllowed(
+              { action: "s3:PutObjectRetention", ...place },
+              button("Change retention", () => editRetention(place, retention).then(reload)),
+            ),
+          !held.isHidden &&
+            ifAllowed(
+              { action: "s3:PutObjectLegalHold", ...place },
+              button(holdAction(isHeld), () => switchHold(place, isHeld).then(reload)),
+            ),
         ),
       ];
     },
   });
-  return card({ title: "Lock" }, shown);
+  const made = card({ title: "Lock" }, shown);
+  return made;
 }
 
 /**

@@ -1,12 +1,14 @@
 // The page of one object, or of one of its versions.
 
 import { isError } from "../../api/http.js";
+import { ifAllowed, may, visibleBuckets } from "../../api/rights.js";
 import { fill, h } from "../../lib/dom.js";
 import { go, href } from "../../lib/route.js";
 import { button } from "../../ui/button.js";
 import { empty, pageHead } from "../../ui/layout.js";
 import { notice, problem } from "../../ui/notice.js";
 import { view } from "../../ui/view.js";
+import { addressCard } from "./address.js";
 import { deleteOne } from "./delete.js";
 import { detailsCard, metadataCard } from "./details.js";
 import { download } from "./download.js";
@@ -15,21 +17,24 @@ import { readPage } from "./listing.js";
 import { lockCard } from "./lock.js";
 import { incompleteAddress } from "./objects.js";
 import { previewCard } from "./preview.js";
-import { share } from "./share.js";
 import { readHead } from "./stored.js";
 import { tagsCard } from "./tags.js";
 import { makeCurrent, transferObject } from "./transfer-dialogs.js";
 import { versionsCard } from "./versions.js";
+import { walkButtons } from "./walk.js";
 
 /** @typedef {import("./stored.js").Place} Place */
 /** @typedef {import("./listing.js").Entry} Entry */
+
+/** With more buckets, the page offers Copy without asking for each. */
+const TRIED_BUCKETS_MAX = 50;
 
 /** @param {URLSearchParams} query */
 export function objectPage(query) {
   const [bucket, key] = [query.get("bucket"), query.get("key")];
   if (!bucket || !key) return incompleteAddress("a bucket and a key");
   const place = { bucket, key, versionId: query.get("version") || undefined };
-  const actions = h("div", { class: "row" });
+  const actions = h("div", { class: "object-actions" });
   /** @type {import("../../ui/view.js").View} */
   const shown = view({
     load: (signal) => load(place, signal),
@@ -39,7 +44,9 @@ export function objectPage(query) {
     },
   });
   const trail = [{ label: "Buckets", href: href("buckets") }, ...trailTo({ bucket, prefix: parentOf(key) })];
-  return [pageHead({ title: nameOf(key), trail, actions }), shown];
+  // These stand last, so they stay under the pointer while the other buttons load.
+  const walk = !place.versionId && walkButtons(place);
+  return [pageHead({ title: nameOf(key), trail, actions: [actions, walk] }), shown];
 }
 
 /**
@@ -94,12 +101,17 @@ function cards(place, head, reload) {
     h(
       "div",
       { class: "object-cards" },
-      h("div", { class: "stack" }, previewCard(place, head, reload), metadataCard(head)),
       h(
         "div",
         { class: "stack" },
+        previewCard(place, head, reload),
+        h("div", { class: "stack" }, metadataCard(place, head, reload), tagsCard(place)),
+      ),
+      h(
+        "div",
+        { class: "stack" },
+        addressCard(place),
         detailsCard(place, head),
-        tagsCard(place),
         versionId && lockCard({ ...place, versionId }),
       ),
     ),
@@ -128,14 +140,37 @@ function unreadable({ bucket, key, versionId }, error) {
  * @param {string} [etag]
  */
 function readerActions(place, etag) {
+  const { bucket, key } = place;
+  const write = { action: "s3:PutObject", bucket };
+  const copier = button("Copy", () => transferObject("Copy", place, etag), { icon: "copy" });
+  copier.hidden = true;
+  mayWriteSomewhere(bucket).then((isAllowed) => Object.assign(copier, { hidden: !isAllowed }));
   return [
     button("Download", () => download(place), { kind: "primary", icon: "download" }),
-    button("Share", () => share(place, etag), { icon: "link" }),
+    button("Share", async () => (await import("./share.js")).share(place, etag), { icon: "link" }),
     place.versionId
-      ? button("Make current", () => makeCurrent(place, etag), { icon: "clock" })
-      : button("Rename", () => transferObject("Rename", place, etag), { icon: "edit" }),
-    button("Copy", () => transferObject("Copy", place, etag), { icon: "copy" }),
+      ? ifAllowed(
+          { ...write, key },
+          button("Make current", () => makeCurrent(place, etag), { icon: "clock" }),
+        )
+      : ifAllowed(
+          [
+            { ...write, prefix: "" },
+            { action: "s3:DeleteObject", bucket, key },
+          ],
+          button("Rename", () => transferObject("Rename", place, etag), { icon: "edit" }),
+        ),
+    copier,
   ];
+}
+
+/** @param {string} likely the bucket to try first */
+async function mayWriteSomewhere(likely) {
+  const mayWrite = (/** @type {string} */ bucket) => may({ action: "s3:PutObject", bucket, prefix: "" });
+  if (await mayWrite(likely)) return true;
+  const buckets = await visibleBuckets().catch(() => null);
+  if (!buckets || buckets.length > TRIED_BUCKETS_MAX) return true;
+  return (await Promise.all(buckets.map(({ name }) => mayWrite(name)))).includes(true);
 }
 
 /**
@@ -146,5 +181,6 @@ function deleteButton(bucket, entry) {
   const { key, versionId } = entry;
   const leave = () => (versionId ? go("object", { bucket, key }) : go("objects", { bucket, prefix: folderOf(key) }));
   const remove = async () => (await deleteOne(bucket, entry)) && leave();
-  return button(versionId ? "Delete version" : "Delete", remove, { kind: "danger", icon: "trash" });
+  const need = { action: versionId ? "s3:DeleteObjectVersion" : "s3:DeleteObject", bucket, key };
+  return ifAllowed(need, button(versionId ? "Delete version" : "Delete", remove, { kind: "danger", icon: "trash" }));
 }

@@ -1,6 +1,7 @@
 // Shows the content of an object. Media go into elements that run no scripts, and all text is shown as source.
 
 import { isError } from "../../api/http.js";
+import { ifAllowed } from "../../api/rights.js";
 import { link, s3 } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { element } from "../../lib/xml.js";
@@ -11,6 +12,7 @@ import { card, empty, source } from "../../ui/layout.js";
 import { view } from "../../ui/view.js";
 import { isBeingRestored } from "./details.js";
 import { nameOf } from "./keys.js";
+import { kindOf } from "./kinds.js";
 import { linked, readStart } from "./stored.js";
 
 /** @typedef {import("./stored.js").Place} Place */
@@ -21,11 +23,9 @@ const TEXT_BYTES_MAX = 2 ** 20;
 const SAMPLE_BYTES = 4096;
 /** A picture is loaded whole, unlike audio and video. */
 const PICTURE_BYTES_MAX = 64 * 2 ** 20;
-const MEDIA = /** @type {const} */ ([
-  { tag: "img", types: /^image\/(?!svg)/, names: /\.(avif|bmp|gif|ico|jpe?g|png|webp)$/i },
-  { tag: "audio", types: /^audio\//, names: /\.(aac|flac|m4a|mp3|oga|ogg|opus|wav)$/i },
-  { tag: "video", types: /^video\//, names: /\.(m4v|mkv|mov|mp4|ogv|webm)$/i },
-]);
+/** @type {Partial<Record<import("./kinds.js").Kind, "img" | "audio" | "video">>} */
+const MEDIA_TAGS = { picture: "img", audio: "audio", video: "video" };
+const TABS = /^text\/tab-separated-values|\.tsv(\.gz|\.bz2)?$/i;
 
 /**
  * @param {Place} place
@@ -48,24 +48,47 @@ export function previewCard(place, head, reload) {
  */
 async function preview(place, head, signal) {
   const sample = await readStart(place, SAMPLE_BYTES, signal);
-  const [bytes, type = ""] = [Number(head["content-length"]), head["x-cairn-stored-content-type"]?.toLowerCase()];
-  const url = async () => (await link("object", linked(place))).url;
+  const bytes = Number(head["content-length"]);
+  const type = head["x-cairn-stored-content-type"] ?? "";
+  const kind = kindOf(place.key, type);
   if (bytes === 0) return noPreview("This object is empty.");
-  if (head["content-type"] === "application/pdf") return pdf(await url());
-  if (sample.startsWith("%PDF-")) return noPreview("This PDF lacks the type application/pdf. Download it to read it.");
-  if (isText(sample)) {
-    const text = bytes <= SAMPLE_BYTES ? sample : await readStart(place, TEXT_BYTES_MAX, signal);
-    const cut = bytes > TEXT_BYTES_MAX && "This is the first MiB. Download the object to read the rest.";
-    return [source("Content", cut ? text.replace(/\ufffd$/, "") : text), cut && h("p", { class: "hint" }, cut)];
+  if (sample.startsWith("%PDF-") || (kind === "pdf" && sample.slice(0, 1024).includes("%PDF-"))) return pdf(place);
+  const whole = bytes <= SAMPLE_BYTES ? sample : undefined;
+  const text =
+    isText(sample) && (async () => shownText(whole ?? (await readStart(place, TEXT_BYTES_MAX, signal)), bytes));
+  const isParquet = sample.startsWith("PAR1") && !text;
+  if (isParquet || kind === "table") {
+    const format = isParquet ? "parquet" : TABS.test(`${type} ${place.key}`) ? "tsv" : "csv";
+    const { tablePreview } = await import("./table-preview.js");
+    return tablePreview({ place, format, compression: compressionOf(sample), text, signal });
   }
-  const tag = (MEDIA.find(({ types }) => types.test(type)) ?? MEDIA.find(({ names }) => names.test(place.key)))?.tag;
+  if (text) return text();
+  const tag = MEDIA_TAGS[kind];
   if (!tag) return noPreview("Download this object to open it in another program.");
   if (tag === "img" && bytes > PICTURE_BYTES_MAX) return noPreview("This picture is very large. Download it instead.");
   const name = nameOf(place.key);
   const attributes = tag === "img" ? { alt: name } : { "aria-label": name, controls: true, preload: "metadata" };
-  const media = h(tag, { ...attributes, class: "object-media", src: await url() });
+  const media = h(tag, { ...attributes, class: "object-media", src: (await link("object", linked(place))).url });
   media.onerror = () => media.replaceWith(noPreview("This browser cannot show the file. Download it instead."));
   return media;
+}
+
+/**
+ * @param {string} start
+ * @param {number} bytes the size of the whole object
+ */
+function shownText(start, bytes) {
+  const cut = bytes > TEXT_BYTES_MAX && "This is the first MiB. Download the object to read the rest.";
+  return [source("Content", cut ? start.replace(/\ufffd$/, "") : start), cut && h("p", { class: "hint" }, cut)];
+}
+
+/**
+ * The second byte of gzip is invalid in UTF-8.
+ * @param {string} sample
+ */
+function compressionOf(sample) {
+  if (sample.startsWith("\x1f\ufffd")) return "GZIP";
+  return /^BZh\d1AY&SY/.test(sample) ? "BZIP2" : "NONE";
 }
 
 /**
@@ -81,10 +104,21 @@ function noPreview(text) {
   return empty({ icon: "file", title: "No preview", text });
 }
 
-/** @param {string} url */
-function pdf(url) {
+/**
+ * The link forces the type, so the bytes go only to the browser's PDF viewer. That viewer refuses a frame with the
+ * attribute `sandbox`.
+ * @param {Place} place
+ */
+async function pdf(place) {
+  const { url } = await link("object", { ...linked(place), pdf: true });
   const action = h("a", { class: "button", href: url, target: "_blank", rel: "noopener" }, "Open PDF");
-  return empty({ icon: "file", title: "PDF document", text: "It opens in a tab of its own.", action });
+  if (!navigator.pdfViewerEnabled)
+    return empty({ icon: "file", title: "PDF document", text: "This browser shows no PDF within a page.", action });
+  const caution = "A PDF can ask questions and hold links of its own. Never type a secret key into it.";
+  return [
+    h("iframe", { class: "object-pdf", title: `PDF ${nameOf(place.key)}`, src: url }),
+    h("div", { class: "spread" }, h("p", { class: "hint" }, caution), action),
+  ];
 }
 
 /**
@@ -97,7 +131,8 @@ function archived(place, head, reload) {
     const text = "Cairn is fetching a copy from the archive.";
     return empty({ icon: "clock", title: "Being restored", text, action: button("Check again", reload) });
   }
-  const action = button("Restore", async () => (await restore(place)) && reload());
+  const restorer = button("Restore", async () => (await restore(place)) && reload());
+  const action = ifAllowed({ action: "s3:RestoreObject", ...place }, restorer);
   return empty({ icon: "clock", title: "Archived", text: "Restore this object before you read or copy it.", action });
 }
 

@@ -1,4 +1,4 @@
-// The dialog that makes a link for other people.
+// The dialog with links for other people. It opens with a link.
 
 import { isError } from "../../api/http.js";
 import { link } from "../../api/services.js";
@@ -6,9 +6,12 @@ import { fill, h } from "../../lib/dom.js";
 import { time } from "../../lib/format.js";
 import { copyButton } from "../../ui/button.js";
 import { closeWithPage, showDialog } from "../../ui/dialog.js";
-import { form, input, select } from "../../ui/form.js";
-import { notice } from "../../ui/notice.js";
+import { input, select } from "../../ui/form.js";
+import { notice, problem } from "../../ui/notice.js";
+import { readReach } from "./address.js";
 import { CHANGED, linked } from "./stored.js";
+
+/** @typedef {import("./stored.js").Place} Place */
 
 const LIVES = {
   600: "10 minutes",
@@ -18,40 +21,72 @@ const LIVES = {
   259200: "3 days",
   604800: "7 days",
 };
+const USUAL_LIFE = "86400";
 const LOOPBACK = /^((.*\.)?localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
+const TERMS =
+  "The link cannot be revoked, and works after you sign out. If the bucket has versions and you may read them, it " +
+  "outlasts an ordinary delete. Otherwise it ends when the object is replaced. It also ends if the version is " +
+  "deleted for good, or if you lose the right to read it.";
 
 /**
- * @param {import("./stored.js").Place} place
+ * @param {Place} place
  * @param {string} [etag] of the object that the visitor has seen
  */
-export function share(place, etag) {
-  const action = async (/** @type {import("../../ui/form.js").Values} */ { seconds }) => {
-    const made = await link("share", { ...linked(place), etag, seconds: Number(seconds) }).catch((error) => {
-      throw isError(error, 412) ? new Error(CHANGED) : error;
-    });
-    fill(step, outcome(made)).querySelector("input")?.focus();
+export async function share(place, etag) {
+  const { hash } = location;
+  const [reach, first] = await Promise.all([readReach(place).catch(() => null), timedLink(place, etag, USUAL_LIFE)]);
+  if (location.hash !== hash) return;
+  const shown = h("div", { class: "stack" }, first);
+  const onchange = async (/** @type {{target: HTMLSelectElement}} */ { target }) => {
+    const seconds = target.value;
+    // The old link must not be copied for the new time.
+    fill(shown, h("p", { class: "loading", role: "status" }, "Loading…"));
+    const made = await timedLink(place, etag, seconds);
+    if (target.value === seconds) fill(shown, made);
   };
-  const life = select("Valid for", { name: "seconds", value: "86400" }, Object.entries(LIVES));
-  const step = h("div", { class: "stack" }, form({ submit: "Create link", action }, life));
-  const terms =
-    "Anyone with the link can read this version, even after you sign out. If the bucket has versions and you may " +
-    "read them, the link outlasts an ordinary delete. Otherwise it ends when the object is replaced. " +
-    "It also ends if the version is deleted for good, or if you lose the right to read it.";
-  closeWithPage(showDialog({ title: `Share ${place.key}` }, h("p", { class: "muted" }, terms), step));
+  const stays = "The object is public. This URL does not expire, and works for as long as the object stays public.";
+  const dialog = showDialog(
+    { title: `Share ${place.key}` },
+    reach?.state === "public" && [linkField("Public URL", reach.url, stays), h("h3", {}, "Or a link that expires")],
+    shown,
+    select("Valid for", { name: "seconds", value: USUAL_LIFE, onchange }, Object.entries(LIVES)),
+    h("details", {}, h("summary", {}, "When the link ends early"), h("p", { class: "muted" }, TERMS)),
+  );
+  closeWithPage(dialog);
 }
 
-/** @param {{url: string, expires?: string}} made */
-function outcome({ url, expires }) {
-  const { hostname } = new URL(url);
-  const hint = `Valid until ${time(expires)}, your time.`;
+/**
+ * Returns a new link's field, or else the reason why there is none.
+ * @param {Place} place
+ * @param {string | undefined} etag
+ * @param {string} seconds
+ */
+async function timedLink(place, etag, seconds) {
+  try {
+    const { url, expires } = await link("share", { ...linked(place), etag, seconds: Number(seconds) });
+    const { hostname } = new URL(url);
+    return [
+      linkField("Link", url, `Anyone with the link can read this version. Valid until ${time(expires)}, your time.`),
+      LOOPBACK.test(hostname) &&
+        notice(
+          "warning",
+          h("strong", {}, `This link names ${hostname}, so it works only on this computer.`),
+          h("p", {}, "Give the server's setting ", h("code", {}, "public-url"), " an address that others can reach."),
+        ),
+    ];
+  } catch (error) {
+    return problem(isError(error, 412) ? new Error(CHANGED) : error);
+  }
+}
+
+/**
+ * @param {"Link" | "Public URL"} label
+ * @param {string} url
+ * @param {string} hint
+ */
+function linkField(label, url, hint) {
   return [
-    input("Link", { name: "link", value: url, readonly: true, hint, onfocus: (event) => event.target.select() }),
-    copyButton("link", url),
-    LOOPBACK.test(hostname) &&
-      notice(
-        "warning",
-        h("strong", {}, `This link names ${hostname}, so it works only on this computer.`),
-        h("p", {}, "Give the server's setting ", h("code", {}, "public-url"), " an address that others can reach."),
-      ),
+    input(label, { name: label, value: url, readonly: true, hint, onfocus: (event) => event.target.select() }),
+    copyButton(label[0].toLowerCase() + label.slice(1), url),
   ];
 }

@@ -1,5 +1,6 @@
 // The versions and delete markers of one key.
 
+import { ifAllowed, may } from "../../api/rights.js";
 import { h } from "../../lib/dom.js";
 import { exactTime, size } from "../../lib/format.js";
 import { go, href } from "../../lib/route.js";
@@ -28,8 +29,12 @@ export function versionsCard(place) {
   const { bucket, key } = place;
   /** @type {import("../../ui/view.js").View} */
   const shown = view({
-    load: (signal) => readPage({ bucket, prefix: key, delimiter: "/", withVersions: true }, {}, signal),
-    render: ({ entries, next }) => {
+    load: (signal) =>
+      Promise.all([
+        readPage({ bucket, prefix: key, delimiter: "/", withVersions: true }, {}, signal),
+        may({ action: "s3:GetObjectVersion", bucket, key }),
+      ]),
+    render: ([{ entries, next }, mayRead]) => {
       const versions = entries.filter((entry) => entry.key === key);
       if (versions.length === 0) return h("p", { class: "muted" }, "This key has no versions.");
       const all = h("a", { href: href("objects", { bucket, prefix: key, versions: 1 }) }, "List all versions");
@@ -40,7 +45,7 @@ export function versionsCard(place) {
             kind: "short",
             cell: (one) => h("span", { class: "row" }, exactTime(one.modified), versionBadge(one)),
           },
-          { title: "Version", cell: (one) => versionLink(place, one) },
+          { title: "Version", cell: (one) => versionLink(place, one, mayRead) },
           { title: "Size", kind: "number", cell: (one) => one.kind === "object" && size(one.size) },
           { title: "Actions", kind: "actions", cell: (one) => actions(place, one, () => shown.reload()) },
         ]),
@@ -49,16 +54,17 @@ export function versionsCard(place) {
     },
     denied: () => h("p", { class: "muted" }, "You may not list versions."),
   });
-  return card({ title: "Versions" }, shown);
+  return ifAllowed({ action: "s3:ListBucketVersions", bucket, prefix: key }, card({ title: "Versions" }, shown));
 }
 
 /**
  * @param {Place} shown
  * @param {Entry} entry
+ * @param {boolean} mayRead whether the visitor may read old versions
  */
-function versionLink({ bucket, key }, { kind, versionId, isOld }) {
+function versionLink({ bucket, key }, { kind, versionId, isOld }, mayRead) {
   const id = h("code", {}, versionId);
-  return kind === "marker"
+  return kind === "marker" || (isOld && !mayRead)
     ? id
     : h("a", { href: href("object", { bucket, key, version: isOld ? versionId : "" }) }, id);
 }
@@ -80,12 +86,21 @@ function actions(shown, entry, reload) {
     toast("Removed the delete marker");
     showCurrent();
   };
-  if (kind === "marker" && !isOld) return button("Undo deletion", undelete, { kind: "quiet" });
+  const needs = (/** @type {string[]} */ ...names) => names.map((action) => ({ action, bucket: shown.bucket, key }));
+  const deletion = needs("s3:DeleteObjectVersion");
+  if (kind === "marker" && !isOld) return ifAllowed(deletion, button("Undo deletion", undelete, { kind: "quiet" }));
   return [
     kind === "object" && [
-      isOld && button("Make current", () => makeCurrent(place, etag), { kind: "quiet" }),
-      button("", () => download(place), { kind: "quiet", icon: "download", label: `Download version ${versionId}` }),
+      isOld &&
+        ifAllowed(
+          needs("s3:GetObjectVersion", "s3:PutObject"),
+          button("Make current", () => makeCurrent(place, etag), { kind: "quiet" }),
+        ),
+      ifAllowed(
+        needs("s3:GetObjectVersion"),
+        button("", () => download(place), { kind: "quiet", icon: "download", label: `Download version ${versionId}` }),
+      ),
     ],
-    button("", remove, { kind: "quiet", icon: "trash", label: `Delete version ${versionId}` }),
+    ifAllowed(deletion, button("", remove, { kind: "quiet", icon: "trash", label: `Delete version ${versionId}` })),
   ];
 }
