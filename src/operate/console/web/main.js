@@ -12,6 +12,7 @@ import { healthMark } from "./pages/cluster/health-mark.js";
 import { objectPage } from "./pages/objects/object.js";
 import { objectsPage } from "./pages/objects/objects.js";
 import { showSignIn } from "./pages/sign-in.js";
+import { about } from "./ui/about.js";
 import { button } from "./ui/button.js";
 import { confirmDialog } from "./ui/dialog.js";
 import { icon } from "./ui/icon.js";
@@ -28,10 +29,12 @@ import { isUploading } from "./uploads/queue.js";
  * @type {{label: string, icon: import("./ui/icon.js").IconName, needsMark?: true, names: string[]}[]}
  */
 const SECTIONS = [
-  { label: "Buckets", icon: "bucket", names: ["buckets", "objects", "object", "settings"] },
+  { label: "Buckets", icon: "bucket", names: ["buckets", "objects", "object", "settings", "connect", "unfinished"] },
   { label: "Access", icon: "key", names: ["access"] },
   { label: "Cluster", icon: "cluster", needsMark: true, names: ["cluster"] },
+  { label: "Activity", icon: "pulse", needsMark: true, names: ["activity"] },
   { label: "Usage", icon: "chart", needsMark: true, names: ["usage"] },
+  { label: "Services", icon: "plug", needsMark: true, names: ["services"] },
   { label: "Migrations", icon: "download", needsMark: true, names: ["migrations"] },
 ];
 /** @type {Map<string, Page>} */
@@ -44,7 +47,11 @@ const unloaded = new Map(
     settings: async () => ({ settings: (await import("./pages/buckets/settings.js")).settingsPage }),
     access: async () => (await import("./pages/access/pages.js")).ACCESS_PAGES,
     usage: async () => ({ usage: (await import("./pages/usage/usage.js")).usagePage }),
-    migrations: async () => ({ migrations: (await import("./pages/migrations/migrations.js")).migrationsPage }),
+    migrations: async () => (await import("./pages/migrations/pages.js")).MIGRATION_PAGES,
+    activity: async () => (await import("./pages/activity/pages.js")).ACTIVITY_PAGES,
+    services: async () => (await import("./pages/services/pages.js")).SERVICE_PAGES,
+    connect: async () => ({ connect: (await import("./pages/buckets/connect.js")).connectPage }),
+    unfinished: async () => ({ unfinished: (await import("./pages/buckets/unfinished.js")).unfinishedPage }),
   }),
 );
 const HEARTBEAT_MILLISECONDS = 4000;
@@ -99,6 +106,7 @@ function showFrame() {
     h("p", { title: arn }, h("strong", {}, name), h("span", { class: "hint" }, standing)),
     themeSwitch(),
     button("", askToSignOut, { kind: "quiet", icon: "leave", label: "Sign out" }),
+    about(),
   );
 }
 
