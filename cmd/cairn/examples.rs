@@ -92,7 +92,7 @@ const EXAMPLES: &[&str] = &[
     "cairn admin user list --account sales",
     "cairn admin user show alice --account sales",
     "cairn admin user delete alice --account sales",
-    "cairn admin key create --account sales --user alice",
+    "cairn admin key create --account sales --user alice --name laptop --expires 90d",
     "cairn admin key list --account sales --user alice",
     "cairn admin key disable AKEXAMPLE",
     "cairn admin key enable AKEXAMPLE",

@@ -102,8 +102,8 @@ pub const KEY_USE_NOTED_EVERY: Duration = Duration::from_secs(900);
 /// Most uses of access keys that wait to be recorded. A further key is recorded at one of its later uses.
 pub(crate) const KEY_USES_WAITING_MAX: usize = 16_384;
 
-/// The pause after a failure to record uses, and the most failures in a row. Together they outlast an outage of the
-/// root shard for longer than a gateway accepts cached keys.
+/// The pause after a failure to record uses, and the most failures in a row. So a use is kept through an outage of
+/// ten minutes.
 pub(crate) const KEY_USE_PAUSE: Duration = Duration::from_secs(5);
 pub(crate) const KEY_USE_ATTEMPTS_MAX: u32 = 120;
 

@@ -16,7 +16,7 @@ from harness.identity import Tenant, allow, code_of, deny, minio_admin, policy, 
 from harness.key_terms import from_now, listed_key, new_key
 from harness.oss_clients import oss_refused, oss_service
 from harness.regions import SmallServer, two_regions
-from harness.upgrades import PreviousServer
+from harness.upgrades import PresentServer, PreviousServer
 from harness.waiting import wait_until
 
 pytestmark = pytest.mark.xdist_group("key terms")
@@ -262,7 +262,7 @@ def test_without_an_allow_a_user_from_minio_reaches_only_the_own_service_account
         assert visitor.iam("CreateAccessKey", **EXTENDED).status == 403
 
 
-@pytest.mark.slow
+@pytest.mark.faults
 def test_terms_wait_for_a_finished_upgrade_and_uses_survive_it(tmp_path):
     with closing(PreviousServer(tmp_path)) as server:
         server.start()
@@ -283,9 +283,9 @@ def test_terms_wait_for_a_finished_upgrade_and_uses_survive_it(tmp_path):
         assert new_key(admin, "--user", "early", "--expires", "1d")[1]
 
 
-@pytest.mark.slow
+@pytest.mark.faults
 def test_an_expiry_reaches_the_other_region_once_that_region_would_obey_it(work_directory):
-    with two_regions(work_directory, [], west=PreviousServer) as regions:
+    with two_regions(work_directory, [], east=PresentServer, west=PreviousServer) as regions:
         east, west = regions.east, regions.west
         shop, lab = prepare(regions), new_account(east, "lab")
         of_shop = ["--account", "shop"]

@@ -7,18 +7,12 @@ import pytest
 from harness.accounts import Keys, admin_cli, random_name
 from harness.errors import refused
 from harness.identity import Tenant, allow, code_of, deny, policy, rights_of, temporary, trusting
-from harness.regions import SmallServer, two_regions
+from harness.regions import two_regions
 from harness.releases import OLD
-from harness.upgrades import STARTING, PreviousServer
+from harness.upgrades import PresentServer, PreviousServer
 from harness.waiting import wait_until
 
 OF_NOBODY = "AROA00000000000000000"
-
-
-class PresentServer(SmallServer):
-    def start(self):
-        with STARTING:
-            return super().start()
 
 
 @pytest.fixture

@@ -20,11 +20,14 @@ from .identity import (
     temporary,
     trusting,
 )
+from .key_terms import listed_key, new_key
 from .sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, PrivateAuthority, Slapd
+from .waiting import wait_until
 
 IDENTITIES_FILE = "identities.json"
 SERVICE_ACCOUNT, DISABLED_USER = Keys("narrow", "secret-of-narrow"), Keys("disabled", "secret-of-disabled")
 VIEWER = Keys("viewer", "secret-of-viewer")
+OF_KEEPER = ("--user", "keeper")
 PROVIDER = "https://login.invalid"
 
 
@@ -53,7 +56,29 @@ def keep_identities(store: Deployment) -> None:
     session = tenant.assume(role, PolicyArns=[{"arn": limit}])
     kept = {"owner": asdict(owner), "ann": asdict(ann), "session": asdict(session)}
     kept |= {"role": role, "bucket": tenant.bucket, "shown": shown(store, owner), "has_block": True}
+    kept["key_terms"] = keep_key_terms(store)
     (store.directory / IDENTITIES_FILE).write_text(json.dumps(kept))
+
+
+def keep_key_terms(store: Deployment) -> dict:
+    """Stores a used key with a name and a late expiry, and an unused key that has expired."""
+    admin = admin_cli(store)
+    admin.call("user", "create", "keeper")
+    used, _ = new_key(admin, *OF_KEEPER, "--name", "Nightly backup", "--expires", "2999-01-31")
+    ended, _ = new_key(admin, *OF_KEEPER, "--expires", "3s")
+    used.client(store, "sts").get_caller_identity()
+    wait_until(lambda: listed_key(admin, used, *OF_KEEPER).get("last_used"), "the use is recorded")
+    wait_until(lambda: listed_key(admin, ended, *OF_KEEPER).get("expired"), "the key expires")
+    return {"used": asdict(used), "ended": asdict(ended), "listed": admin.call("key", "list", *OF_KEEPER)["keys"]}
+
+
+def check_key_terms(store: Deployment, kept: dict) -> None:
+    # The check itself uses a key, and can run twice on one store.
+    for listed, before in zip(admin_cli(store).call("key", "list", *OF_KEEPER)["keys"], kept["listed"], strict=True):
+        assert listed.get("last_used", "") >= before.get("last_used", "")
+        assert (before | {"last_used": None}).items() <= (listed | {"last_used": None}).items()
+    codes = [code_of(Keys(**kept[name]).client(store, "sts").get_caller_identity) for name in ("used", "ended")]
+    assert codes == [None, "InvalidAccessKeyId"]
 
 
 def keep_directory(tenant: Tenant) -> None:
@@ -96,6 +121,8 @@ def check_identities(store: Deployment) -> None:
     if "has_block" in kept:  # from format 3 on
         owner = Keys(**kept["owner"]).client(store)
         assert code_of(owner.put_bucket_acl, Bucket=kept["bucket"], ACL="public-read") == "AccessDenied"
+    if "key_terms" in kept:  # from format 3 on
+        check_key_terms(store, kept["key_terms"])
     # Only a token that opens can be found to have expired.
     assert code_of(Temporary(**kept["session"]).client(store, "sts").get_caller_identity) in (None, "ExpiredToken")
     assert rights_of(SERVICE_ACCOUNT.client(store), "encrypted", "plain/small") == "r"

@@ -39,6 +39,14 @@ class PreviousServer(SmallServer):
         wait_until(lambda: FINISHED in (self.directory / "server.log").read_text(), "the upgrade is finished")
 
 
+class PresentServer(SmallServer):
+    """Runs this build, also while a `PreviousServer` starts in another thread."""
+
+    def start(self) -> Server:
+        with STARTING:
+            return super().start()
+
+
 def finish_upgrade(server: Server) -> None:
     server.stop()
     server.extra += ["--finish-upgrade-after", "0s"]

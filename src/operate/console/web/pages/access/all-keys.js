@@ -32,7 +32,12 @@ export function allKeysCard(identities, account) {
       const kept = rows.filter((row) => matches(row, filter.value.trim().toLowerCase()));
       const place = { identities, rights: adminKeyRights(), shown };
       fill(found, count(kept.length, "key"));
-      fill(list, kept.length > 0 ? keyTable(kept, place, { title: "Owner", cell: ownerOf }) : muted("No such key."));
+      fill(
+        list,
+        kept.length > 0
+          ? keyTable(kept, place, { title: "Owner", cell: (row) => h("div", { class: "access-owner" }, ownerOf(row)) })
+          : muted("No such key."),
+      );
     };
     filter.oninput = draw;
     draw();

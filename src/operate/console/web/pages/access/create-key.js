@@ -51,7 +51,7 @@ export async function createKey(identities, owner) {
     warningFor(owner),
     input("Name", { name: "name", maxlength: NAME_CHARACTERS_MAX, hint: "Optional. Say what uses the key: “laptop”." }),
     expiryFields(),
-    muted("Neither can be changed later."),
+    muted("The name and the expiry cannot be changed later."),
   );
   if (made) showSecret(made, owner);
 }
@@ -60,9 +60,10 @@ export async function createKey(identities, owner) {
 function warningFor({ kind, name, administrator }) {
   if (kind === "user") return false;
   const power = administrator
-    ? "This key is an administrator's. It controls the whole cluster, with all accounts and their data."
+    ? "This key is an administrator's."
     : `This key may do everything in the account ${name}.`;
-  const advice = h("p", {}, "For a person or a program, create a user under “Users” instead.");
+  const reach = administrator && "It controls the whole cluster, with all accounts and their data. ";
+  const advice = h("p", {}, reach, "For a person or a program, create a user under “Users” instead.");
   return notice(administrator ? "warning" : "info", h("strong", {}, power), advice);
 }
 
