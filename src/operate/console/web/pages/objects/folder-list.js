@@ -203,7 +203,8 @@ function coverage({ state, read, search, isBrowsing, entries }) {
   const first = `the first ${count(read)} ${search ? "keys" : "items"} by name`;
   const limit = count(KEYS_MAX);
   if (state === "reading" && search) return `Searched ${count(read, "key")}. A search pauses after each ${limit}.`;
-  if (state === "reading" && !isBrowsing) return `Sorted ${count(read, "item")} so far. The limit is ${limit}.`;
+  if (state === "reading" && !isBrowsing)
+    return `Read ${count(read)} of at most ${limit} items. The order is not final yet.`;
   if (search) {
     const found = entries.length > 0 ? `The search covers only ${first}.` : `No match among ${first}.`;
     return `${found} ${state === "full" ? `A list holds ${limit} items.` : "The folder has more."}`;

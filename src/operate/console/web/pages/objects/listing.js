@@ -1,7 +1,7 @@
-// Reads the pages of a listing.
+// Reads the pages of a listing. Patterns take the answer apart, because the browser frees parsed XML late: a sort
+// of 100,000 keys then grew the tab by 70 MiB more. The patterns are safe, since no text in XML holds a "<".
 
-import { s3Xml } from "../../api/services.js";
-import { text } from "../../lib/xml.js";
+import { s3 } from "../../api/services.js";
 import { compareKeys, justBefore } from "./keys.js";
 
 /**
@@ -28,6 +28,9 @@ import { compareKeys, justBefore } from "./keys.js";
 const PAGE_ENTRIES = 500;
 /** @type {Record<string, Entry["kind"]>} */
 const KINDS = { CommonPrefixes: "folder", Contents: "object", Version: "object", DeleteMarker: "marker" };
+const LISTED = /<(CommonPrefixes|Contents|Version|DeleteMarker)>(.*?)<\/\1>/gs;
+/** @type {Record<string, string>} */
+const ENTITIES = { amp: "&", apos: "'", gt: ">", lt: "<", quot: '"' };
 
 /** @param {{key: string, versionId?: string}} entry */
 export function idOf({ key, versionId = "" }) {
@@ -46,34 +49,56 @@ export async function readPage({ withVersions, from, after, ...place }, cursor, 
   const markers = after ? { "key-marker": from, "version-id-marker": after } : { "key-marker": start };
   const kind = withVersions ? { versions: "", ...markers } : { "list-type": 2, "start-after": start };
   const query = { ...place, ...kind, "encoding-type": "url", "max-keys": PAGE_ENTRIES, ...cursor };
-  const page = await s3Xml("GET", query, { signal });
-  const entries = [...page.children].filter((child) => child.localName in KINDS).map(entryOf);
-  entries.sort((left, right) => compareKeys(left.key, right.key));
-  if (text(page, "IsTruncated") !== "true") return { entries, next: null };
-  if (!withVersions) return { entries, next: { "continuation-token": text(page, "NextContinuationToken") } };
-  const key = decodeURIComponent(text(page, "NextKeyMarker"));
-  return { entries, next: { "key-marker": key, "version-id-marker": text(page, "NextVersionIdMarker") || null } };
+  const page = (await s3("GET", query, { signal })).responseText;
+  if (!/<\/List(Bucket|Versions)Result>\s*$/.test(page.slice(-100))) throw new Error("The answer is not a listing.");
+  const listed = Array.from(page.matchAll(LISTED), ([, name, content]) => entryOf(KINDS[name], content));
+  listed.sort((left, right) => compareKeys(left.key, right.key));
+  // A part of a text keeps the whole text in memory, but a copy does not.
+  return structuredClone({ entries: listed, next: cursorAfter(page, withVersions) });
 }
 
 /**
- * @param {Element} listed
+ * @param {string} page
+ * @param {boolean} withVersions
+ * @returns {Cursor | null}
+ */
+function cursorAfter(page, withVersions) {
+  if (field(page, "IsTruncated") !== "true") return null;
+  if (!withVersions) return { "continuation-token": field(page, "NextContinuationToken") };
+  const key = decodeURIComponent(field(page, "NextKeyMarker"));
+  return { "key-marker": key, "version-id-marker": field(page, "NextVersionIdMarker") || null };
+}
+
+/**
+ * @param {Entry["kind"]} kind
+ * @param {string} listed
  * @returns {Entry}
  */
-function entryOf(listed) {
-  const kind = KINDS[listed.localName];
-  /** @type {Record<string, string>} One walk over the children, because a sort reads 100,000 entries. */
-  const fields = {};
-  for (let child = listed.firstElementChild; child; child = child.nextElementSibling) {
-    fields[child.localName] = child.textContent ?? "";
-  }
-  if (kind === "folder") return { kind, key: decodeURIComponent(fields.Prefix) };
+function entryOf(kind, listed) {
+  if (kind === "folder") return { kind, key: decodeURIComponent(field(listed, "Prefix")) };
   return {
     kind,
-    key: decodeURIComponent(fields.Key),
-    versionId: fields.VersionId || undefined,
-    isOld: fields.IsLatest === "false",
-    etag: fields.ETag || undefined,
-    size: Number(fields.Size ?? 0),
-    modified: fields.LastModified,
+    key: decodeURIComponent(field(listed, "Key")),
+    versionId: field(listed, "VersionId") || undefined,
+    isOld: field(listed, "IsLatest") === "false",
+    etag: field(listed, "ETag") || undefined,
+    size: Number(field(listed, "Size")),
+    modified: field(listed, "LastModified"),
   };
+}
+
+/**
+ * Returns the text of the first element with this name, or "".
+ * @param {string} xml
+ * @param {string} name
+ */
+function field(xml, name) {
+  const tag = xml.indexOf(`<${name}>`);
+  if (tag < 0) return "";
+  const start = tag + name.length + 2;
+  return xml
+    .slice(start, xml.indexOf("<", start))
+    .replace(/&(#?)(\w+);/g, (_, isNumber, entity) =>
+      isNumber ? String.fromCodePoint(Number(`0${entity}`)) : ENTITIES[entity],
+    );
 }

@@ -118,7 +118,8 @@ export class Scan extends EventTarget {
       while (this.state === "reading") {
         await this.#readPage(signal);
         if (this.state !== "reading") this.#publish();
-        else this.#timer ||= setTimeout(() => this.#publish(), SORT_PAUSE_MILLISECONDS + 4 * this.#sortMilliseconds);
+        else
+          this.#timer ||= setTimeout(() => this.#showProgress(), SORT_PAUSE_MILLISECONDS + 4 * this.#sortMilliseconds);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -247,6 +248,13 @@ export class Scan extends EventTarget {
     const { prefix } = this.scope;
     if (this.search) return matches(listed, { folder: folderOf(prefix), search: this.search });
     return listed.filter((entry) => entry.key !== prefix || !marksFolder(entry));
+  }
+
+  /** A sort keeps its rows still until the end. Each page would replace them all, and nobody could click one. */
+  #showProgress() {
+    this.#timer = 0;
+    if (this.search || this.isBrowsing || this.#unread.size > 0) this.#publish();
+    else this.dispatchEvent(new Event("change"));
   }
 
   #publish() {
