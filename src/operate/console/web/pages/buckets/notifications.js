@@ -48,7 +48,8 @@ export const notifications = documentSection({
   blank: blankRoot("NotificationConfiguration"),
   removal: "PUT",
   show(editor) {
-    if (!session().mark) return [ruleList(editor, null), h("p", { class: "hint" }, ASK_FOR_A_TARGET)];
+    if (!session().mark)
+      return [ruleList(editor, null), editor.mayChange && h("p", { class: "hint" }, ASK_FOR_A_TARGET)];
     const unlessDenied = (/** @type {unknown} */ error) => (isError(error, 403) ? null : Promise.reject(error));
     const load = (/** @type {AbortSignal} */ signal) =>
       Promise.all([listIfAllowed("target/list", signal), admin("target/status", {}, { signal }).catch(unlessDenied)]);
@@ -58,7 +59,7 @@ export const notifications = documentSection({
       h(
         "div",
         { class: "row" },
-        list && adminButton("Add webhook", () => addWebhook(editor), { icon: "plus" }),
+        list && editor.mayChange && adminButton("Add webhook", () => addWebhook(editor), { icon: "plus" }),
         h("a", { href: href("services-targets") }, "All targets"),
       ),
     ]);

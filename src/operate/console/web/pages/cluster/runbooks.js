@@ -328,6 +328,6 @@ export function sentence(text) {
 
 /** @param {string} text */
 function withLinks(text) {
-  const parts = text.split(/docs\/operate\/([\w-]+\.md(?:#[\w-]+)?)/);
+  const parts = text.split(/(?<= in )docs\/operate\/([\w-]+\.md(?:#[\w-]+)?)/);
   return parts.map((part, index) => (index % 2 ? manualLink("the manual", part) : part));
 }

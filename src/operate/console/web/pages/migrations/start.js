@@ -104,13 +104,15 @@ function sourceFields(choice, remotes) {
  * @returns {Promise<Plan>}
  */
 async function makePlan(values, remotes, report) {
-  if (values.remote !== NEW_SERVER)
-    return examine(
-      values,
-      remotes.find(({ name }) => name === values.remote),
-      report,
-    );
+  const chosen = remotes.find(({ name }) => name === values.remote);
+  if (values.remote !== NEW_SERVER) return examine(values, chosen, report);
   const endpoint = values.endpoint.trim().replace(/\/$/, "");
+  // With a second remote for the same server, a repeat could not complete an interrupted start.
+  const known = remotes.find((one) => one.endpoint === endpoint && one.access_key === keyOf(values).access_key);
+  if (known) {
+    const plan = await examine(values, known, report);
+    return { ...plan, notes: [...plan.notes, `The remote “${known.name}” exists, and keeps its key and settings`] };
+  }
   const name = nameFor(endpoint, remotes);
   const { path, region, authority } = values;
   const settings = { endpoint, key: keyOf(values), ...filled({ bucket: path.trim(), region, authority }) };

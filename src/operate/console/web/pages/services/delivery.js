@@ -31,7 +31,8 @@ export function deliveryBadge(backlogs, isPartial) {
   if (backlogs.some((one) => one.lost)) return badge("Events were lost", "warning");
   if (waiting > 0)
     return badge(count(waiting, "change waits", "changes wait"), backlogs.some(isLate) ? "warning" : "info");
-  return isPartial ? badge("Unknown") : badge("Nothing waits", "good");
+  // Not green: a target that has got no event yet may well be down.
+  return badge(isPartial ? "Unknown" : "Nothing waits");
 }
 
 /**

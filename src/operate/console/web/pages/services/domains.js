@@ -2,11 +2,13 @@
 
 import { admin } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
+import { manualLink } from "../../ui/about.js";
 import { confirmDialog, formDialog } from "../../ui/dialog.js";
 import { check, input } from "../../ui/form.js";
 import { badge, card } from "../../ui/layout.js";
 import { notice, toast } from "../../ui/notice.js";
 import { table } from "../../ui/table.js";
+import { sentence } from "../cluster/runbooks.js";
 import { adminButton, named, override, refreshable, refreshButton, rowButton } from "./parts.js";
 
 /** @import {Refresh} from "./parts.js" */
@@ -19,6 +21,12 @@ const STATES = {
   "other-owner": ["Other owner", "bad", "Another account has taken the bucket's name, so the domain leads nowhere."],
 };
 
+const OPEN_THE_PORT =
+  "The website port is closed. Set `website-listen` and restart: that is a step outside the console";
+
+/** @type {(domain: Domain) => boolean} */
+const lacksPort = ({ state, website_port }) => state === "active" && website_port === false;
+
 /** @param {URLSearchParams} query `bucket` is offered for a new domain */
 export function domainsPage(query) {
   return refreshable(
@@ -28,6 +36,13 @@ export function domainsPage(query) {
       const add = adminButton("Add domain", () => addDomain(query.get("bucket") ?? "", refresh), { icon: "plus" });
       return card(
         { title: "Domains", text, actions: [refreshButton(refresh), add] },
+        domains.some(lacksPort) &&
+          notice(
+            "warning",
+            sentence(OPEN_THE_PORT),
+            " ",
+            manualLink("How to open it", "websites.md#Open the website port"),
+          ),
         domains.length > 0 ? domainTable(domains, refresh) : h("p", {}, "There is no domain yet."),
         h(
           "p",
@@ -57,12 +72,9 @@ function domainTable(domains, refresh) {
 }
 
 /** @param {Domain} domain */
-function stateOf({ state, website_port }) {
-  if (state === "active" && website_port === false) {
-    const step = "The website port is closed. Set website-listen and restart: that is a step outside the console.";
-    return [badge("Only on the S3 port", "warning"), h("p", { class: "hint" }, step)];
-  }
-  const [text, tone, hint] = STATES[state] ?? [state, "warning", ""];
+function stateOf(domain) {
+  if (lacksPort(domain)) return badge("Only on the S3 port", "warning");
+  const [text, tone, hint] = STATES[domain.state] ?? [domain.state, "warning", ""];
   return [badge(text, tone), hint && h("p", { class: "hint" }, hint)];
 }
 
