@@ -148,9 +148,9 @@ def test_a_page_does_not_act_on_a_version_that_it_has_not_shown(store, s3, bucke
         transfer(console, verb, "public")
         console.sees("Somebody has changed")
         console.submit("Close")
-    for opener, sender in {"Delete": "Delete", "Share": "Create link"}.items():
-        console.click(opener)
-        console.click(sender)
+    for clicks in (["Delete", "Delete"], ["Share"], ["Edit metadata"]):
+        for name in clicks:
+            console.click(name)
         console.sees("Somebody has changed")
         console.submit("Close")
     assert objects_in(s3, bucket) == {"offer": b"internal"}
@@ -198,14 +198,16 @@ def test_a_repeated_rename_reports_its_success(store, s3, bucket, visit):
     assert objects_in(s3, bucket) == {"moved": b"1"}
 
 
-def test_a_user_who_cannot_destroy_versions_learns_which_right_a_rename_needs(store, tenant, visit):
+def test_a_user_who_cannot_delete_gets_no_copy_from_a_rename(store, tenant, visit):
     enable_versioning(tenant.s3, tenant.bucket)
-    ann = tenant.user("ann", allow(["s3:Get*", "s3:List*", "s3:PutObject", "s3:DeleteObject"]))
-    fill_bucket(tenant.s3, tenant.bucket, {"file": b"1"})
-    console = visit(store, object_view(tenant.bucket, "file"), ann)
-    transfer(console, "Rename", "moved")
-    console.sees("s3:DeleteObjectVersion")
-    assert objects_in(tenant.s3, tenant.bucket) == {"file": b"1"}
+    ann = tenant.user("ann", allow("s3:*"), deny("s3:DeleteObject*", f"{tenant.objects}kept"))
+    fill_bucket(tenant.s3, tenant.bucket, {"sub/kept": b"1"})
+    console = visit(store, folder_view(tenant.bucket, "sub/"), ann)
+    console.click("Rename folder")
+    console.field("New path").fill("moved/")
+    console.submit("Rename")
+    console.sees("you need s3:DeleteObject.")
+    assert objects_in(tenant.s3, tenant.bucket) == {"file": b"text", "sub/kept": b"1"}
 
 
 def test_an_encrypted_object_is_not_copied_to_a_bucket_whose_default_is_hidden(store, tenant, bucket_names, visit):

@@ -402,7 +402,7 @@ def test_a_full_quota_is_explained_and_the_upload_can_be_retried(visit, store, s
     console, files = visit(store, f"objects?bucket={bucket}"), (make("small"), make("large", 2 * PART))
     choose(console, *files)
     reaches(console, "0 of 2 files uploaded, 2 failed")
-    expect(console.card("Uploads").get_by_text("ask for a larger quota")).to_have_count(2)
+    expect(console.card("Uploads").get_by_text("ask for a higher quota")).to_have_count(2)
     admin_cli(store).call("quota", "set", "--bucket", bucket, "--bytes", str(100 * PART))
     console.click("Retry small")
     reaches(console, "1 of 2 files uploaded, 1 failed")

@@ -74,7 +74,7 @@ function command({ task, bucket, prefix, file }, store, copy) {
 }
 
 /**
- * Quotes a word for bash and zsh. An invisible character becomes its bytes, which no terminal takes for a keystroke.
+ * Quotes a word for bash. An invisible character becomes its bytes, which no terminal takes for a keystroke.
  * @param {string} word
  */
 function forShell(word) {

@@ -40,7 +40,7 @@ export function connectPage(query) {
     const allowed = await Promise.all(TASKS.map(({ action }) => may({ action, bucket, prefix })));
     return { prefix, tasks: allowed.includes(true) ? TASKS.filter((_, at) => allowed[at]) : TASKS };
   };
-  const keyText = "Paste this line into bash or zsh first. It asks for the secret, which stays out of the history.";
+  const keyText = "Paste this line into bash first. It asks for the secret, which stays out of the history.";
   const colon = "This bucket is in another namespace. Most clients refuse the colon in its name.";
   return [
     bucketHead(given, "connect"),
@@ -106,7 +106,9 @@ function clientsCard({ bucket, prefix }, tasks) {
     fileField,
   );
   show();
-  return card({ title: "Clients", text: "Each client takes the key from the line above." }, fields, clients);
+  const text =
+    "Each client takes the key from the line above. The server's setting path-style must be on, as it is by default.";
+  return card({ title: "Clients", text }, fields, clients);
 }
 
 /**

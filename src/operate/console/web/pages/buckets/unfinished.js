@@ -124,7 +124,7 @@ function uploadTable(uploads, hasOtherPages, shown) {
       "p",
       {},
       h("strong", {}, `${sum}${hasOtherPages ? " on this page" : ""}. `),
-      "Their parts take up space and count against quotas until the upload is completed or aborted. ",
+      "The parts of an upload take up space and count against quotas until it is completed or aborted. ",
       "A lifecycle rule can abort old uploads by itself.",
     ),
     table("Unfinished uploads", uploads, [

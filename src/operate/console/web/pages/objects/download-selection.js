@@ -73,4 +73,5 @@ async function post(url, json) {
   const field = h("input", { type: "hidden", name: "selection", value: json });
   const action = new URL(url, location.href).href;
   holder.body.appendChild(h("form", { method: "post", enctype: "text/plain", action }, field)).submit();
+  field.value = "";
 }

@@ -1,6 +1,6 @@
 // The buttons that work on a selection. Their dialogs load at the first click, which keeps the first page small.
 
-import { ifAllowed } from "../../api/rights.js";
+import { ifAllowed, may, visibleBuckets } from "../../api/rights.js";
 import { h } from "../../lib/dom.js";
 import { currentRoute } from "../../lib/route.js";
 import { button } from "../../ui/button.js";
@@ -8,6 +8,9 @@ import { deleteEntries } from "./delete.js";
 import { Selection } from "./selection.js";
 
 /** @typedef {import("./listing.js").Entry} Entry */
+
+/** With more buckets, Copy is offered without asking for each. */
+const TRIED_BUCKETS_MAX = 50;
 
 /** @param {{bucket: string, folder: string, chosen: () => Entry[], onChanged: () => void}} list */
 export function selectionActions({ bucket, folder, chosen, onChanged }) {
@@ -20,23 +23,32 @@ export function selectionActions({ bucket, folder, chosen, onChanged }) {
   const remove = async () => chosen().length > 0 && (await deleteEntries(bucket, chosen())) && onChanged();
 
   const here = (/** @type {string} */ action) => ({ action, ...place });
-  const [read, write] = [here("s3:GetObject"), { action: "s3:PutObject" }];
+  const read = here("s3:GetObject");
   const removal = here(currentRoute().query.get("versions") ? "s3:DeleteObjectVersion" : "s3:DeleteObject");
   const kind = "quiet";
   const remover = ifAllowed(removal, button("Delete selected", remove, { kind: "quiet danger", icon: "trash" }));
+  const copier = button("Copy", () => transfer("Copy"), { kind, icon: "copy" });
+  const mover = button("Move", () => transfer("Move"), { kind, icon: "move" });
+  copier.hidden = mover.hidden = true;
+  mayWriteSomewhere(bucket).then((isAllowed) => {
+    copier.hidden = mover.hidden = !isAllowed;
+  });
   const buttons = [
     ifAllowed(read, button("Download", download, { kind, icon: "download" })),
-    ifAllowed(
-      [read, write],
-      button("Copy", () => transfer("Copy"), { kind, icon: "copy" }),
-    ),
-    ifAllowed(
-      [read, write, here("s3:DeleteObject")],
-      button("Move", () => transfer("Move"), { kind, icon: "move" }),
-    ),
+    ifAllowed(read, copier),
+    ifAllowed([read, here("s3:DeleteObject")], mover),
     ifAllowed([here("s3:GetObjectTagging"), here("s3:PutObjectTagging")], button("Tag", tag, { kind, icon: "tag" })),
     remover,
   ];
   const deleteChosen = () => void (remover.checkVisibility() && remover.click());
   return Object.assign(h("div", { class: "row selection-actions" }, buttons), { deleteChosen });
+}
+
+/** @param {string} likely the bucket to try first */
+export async function mayWriteSomewhere(likely) {
+  const mayWrite = (/** @type {string} */ bucket) => may({ action: "s3:PutObject", bucket, prefix: "" });
+  if (await mayWrite(likely)) return true;
+  const buckets = await visibleBuckets().catch(() => null);
+  if (!buckets || buckets.length > TRIED_BUCKETS_MAX) return true;
+  return (await Promise.all(buckets.map(({ name }) => mayWrite(name)))).includes(true);
 }

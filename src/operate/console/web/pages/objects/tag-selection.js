@@ -9,6 +9,7 @@ import { edited, input, select } from "../../ui/form.js";
 import { Batch } from "./batch.js";
 import { CHANGED, readHead } from "./stored.js";
 import { areSame, readTags, writeTags } from "./tags.js";
+import { hasChanged } from "./transfer.js";
 
 /** @typedef {Map<string, string | null>} Changes the new value of each key; null removes the tag */
 
@@ -82,6 +83,6 @@ async function change(bucket, { key, versionId, etag }, changes) {
   // Writing tags takes no condition. The check is skipped if the visitor may tag the object, but cannot read it.
   const head =
     etag && (await readHead(place).catch((error) => (isError(error, 400, 403) ? null : Promise.reject(error))));
-  if (head && head.etag !== etag) throw new Error(CHANGED);
+  if (head && hasChanged(etag, head)) throw new Error(CHANGED);
   await writeTags(place, after);
 }

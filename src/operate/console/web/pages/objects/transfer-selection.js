@@ -33,7 +33,8 @@ export async function transferSelection(verb, selection) {
     old.length > 0 && `An old version becomes an object such as ${selection.pathOf(old[0])}, and replaces nothing.`,
     old.length > 0 && verb === "Move" && "The version itself is then deleted for good.",
   ];
-  const path = input("Folder", { name: "prefix", value: editable(prefix), autofocus: true });
+  const placeholder = "The top of the bucket";
+  const path = input("Folder", { name: "prefix", value: editable(prefix), placeholder, autofocus: true });
   const plan = await ask({ verb, selection, title: `${verb} ${count(entries.length, "item")}` }, [
     selection.describe(),
     h("p", { class: "hint" }, remarks.filter(Boolean).join(" ") || ONE_BY_ONE),

@@ -96,6 +96,15 @@ export async function copyObject(transfer) {
   return "done";
 }
 
+/**
+ * A listing shows a symlink's own ETag, and a read that of its target. So these two cannot be compared.
+ * @param {string | undefined} seenETag
+ * @param {Head} head
+ */
+export function hasChanged(seenETag, head) {
+  return Boolean(seenETag) && seenETag !== head.etag && !head["x-cairn-symlink"];
+}
+
 /** @param {Head} head */
 function hasOwnId(head) {
   return (head["x-amz-version-id"] ?? "null") !== "null";
@@ -112,6 +121,7 @@ async function copyAndDelete(transfer, head) {
   if (isRetained || head["x-amz-object-lock-legal-hold"] === "ON") {
     throw new Error("An object with a retention or a legal hold cannot be renamed or moved.");
   }
+  if (head["x-cairn-symlink"]) throw new Error("This move needs a copy, which would turn the symlink into an object.");
   const action = versionId ? "s3:DeleteObjectVersion" : "s3:DeleteObject";
   if (!(await may({ action, bucket, key }))) throw new Error(`To move or rename this object, you need ${action}.`);
   await copy(transfer, head);
@@ -131,7 +141,7 @@ async function copyAndDelete(transfer, head) {
  * @param {Head} head
  */
 async function copy(transfer, head) {
-  if (transfer.etag && transfer.etag !== head.etag) throw new Error(CHANGED);
+  if (hasChanged(transfer.etag, head)) throw new Error(CHANGED);
   try {
     if (Number(head["content-length"]) > WHOLE_BYTES_MAX) return await copyInParts(transfer, head);
     const headers = { ...sourceOf(transfer, head), ...(await settingsOf(transfer, head)), ...guard(transfer) };
