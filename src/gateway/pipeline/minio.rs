@@ -143,7 +143,7 @@ impl MinioCall {
             // Not through `admit`: a trace shows all accounts, so MinIO's `admin:ServerTrace` must never grant one.
             TRACE_RIGHTS.iter().try_for_each(|right| caller.require_admin_right(*right, &values))?;
             body.note_authenticated();
-            return answer_trace(gateway, caller, client, head).await;
+            return Ok(answer_trace(gateway, caller, client, head).await);
         }
         if let (Self::Metrics, Some(pages)) = (self, gateway.minio_pages()) {
             admit_scrape(gateway, client, head, caller_slot).await?;
