@@ -2,6 +2,7 @@
 
 import { h, svg } from "../lib/dom.js";
 import { count, size } from "../lib/format.js";
+import { card } from "./layout.js";
 import { table } from "./table.js";
 
 /** @typedef {{label: string, tick: string, values: number[] | null}} Point has one value for each series, if known */
@@ -9,9 +10,10 @@ import { table } from "./table.js";
  * @typedef {object} Plan
  * @property {string} title
  * @property {string[]} series the names of up to four stacked series
+ * @property {number[]} [looks] the colour and pattern of each series, by default 0, 1, 2 and 3
  * @property {Point[]} points
- * @property {"bytes" | "count"} unit
- * @property {"bars" | "level"} shape
+ * @property {"bytes" | "count" | "milliseconds"} unit
+ * @property {"bars" | "level" | "nested"} shape nested bars are not stacked: each value includes the one before it
  */
 
 /** Each series has its own pattern on a tile of 6 by 6 pixels: plain, striped, dotted, ruled. */
@@ -22,14 +24,38 @@ const COMPACT = new Intl.NumberFormat("en", { notation: "compact" });
 
 let lastId = 0;
 
+/**
+ * Makes a card with a chart below its main figure.
+ * @param {{figure: string, note: string, actions?: import("../lib/dom.js").Child}} head
+ * @param {Plan} plan
+ */
+export function chartCard({ figure, note, actions }, plan) {
+  const text = h("span", { class: "key-figure" }, h("strong", {}, figure), ` ${note}`);
+  return card({ title: plan.title, text, actions }, chart(plan));
+}
+
+/**
+ * Returns "0.4 ms", "25 ms" or "1.5 s", and a dash if no request was measured.
+ * @param {number | undefined} milliseconds
+ */
+export function latency(milliseconds) {
+  if (milliseconds === undefined) return "–";
+  const [value, unit] = milliseconds < 1000 ? [milliseconds, "ms"] : [milliseconds / 1000, "s"];
+  return `${count(Number(value.toFixed(value < 10 ? 1 : 0)))} ${unit}`;
+}
+
 /** @param {Plan} plan */
-export function chart(plan) {
+function chart(plan) {
   const ids = plan.series.map(() => `pattern-${++lastId}`);
-  const marks = scale(Math.max(...plan.points.map(({ values }) => total(values))), plan.unit);
+  const marks = scale(Math.max(...plan.points.map(({ values }) => total(stacked(values, plan.shape)))), plan.unit);
   const picture = svg(
     "svg",
     { class: "chart-plot", role: "img", "aria-label": `Chart of ${plan.title}. Its table follows.` },
-    svg("defs", {}, ids.map(pattern)),
+    svg(
+      "defs",
+      {},
+      ids.map((id, at) => pattern(id, plan.looks?.[at] ?? at)),
+    ),
     grid(marks, plan.unit),
     gaps(plan.points),
     plan.points.map((_, index) => column(plan, { index, ids, top: marks[marks.length - 1] })),
@@ -60,7 +86,7 @@ function scale(greatest, unit) {
 function grid(marks, unit) {
   return marks.map((value, index) => {
     const y = percent(1 - index / (marks.length - 1));
-    const text = unit === "bytes" ? size(value).replace(".0", "") : COMPACT.format(value);
+    const text = unit === "count" ? COMPACT.format(value) : format(value, unit).replace(".0", "");
     const label = svg("text", { x: -8, y, dy: "0.35em", "text-anchor": "end" }, text);
     return [svg("line", { x2: "100%", y1: y, y2: y }), label];
   });
@@ -73,10 +99,10 @@ function grid(marks, unit) {
 function column({ points, series, unit, shape }, { index, ids, top }) {
   const { label, tick, values } = points[index];
   const width = shape === "level" ? 1 : Math.min(0.7, points.length / 12);
-  const parts = values?.map((value, at) => {
-    const y = percent(1 - total(values.slice(0, at + 1)) / top);
+  const parts = stacked(values, shape)?.map((value, at, all) => {
+    const y = percent(1 - total(all.slice(0, at + 1)) / top);
     const box = { x: percent((1 - width) / 2), y, width: percent(width), height: percent(value / top) };
-    if (shape === "bars") return svg("rect", { ...box, fill: `url(#${ids[at]})` });
+    if (shape !== "level") return svg("rect", { ...box, fill: `url(#${ids[at]})` });
     return svg("g", { class: "chart-level" }, svg("rect", box), svg("line", { x2: "100%", y1: y, y2: y }));
   });
   const ticksAfter = (points.length - 1 - index) / Math.ceil(points.length / TICKS_MAX);
@@ -150,7 +176,16 @@ function tableOf({ title, series, points, unit }) {
  * @param {Plan["unit"]} unit
  */
 function format(value, unit) {
-  return unit === "bytes" ? size(value) : count(value);
+  return { bytes: size, count, milliseconds: latency }[unit](value);
+}
+
+/**
+ * Returns the heights of the parts of a column.
+ * @param {number[] | null} values
+ * @param {Plan["shape"]} shape
+ */
+function stacked(values, shape) {
+  return values && shape === "nested" ? values.map((value, at) => value - (values[at - 1] ?? 0)) : values;
 }
 
 /** @param {number[] | null} values */

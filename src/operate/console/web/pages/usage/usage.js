@@ -5,7 +5,7 @@ import { fill, h } from "../../lib/dom.js";
 import { count, size } from "../../lib/format.js";
 import { href } from "../../lib/route.js";
 import { button } from "../../ui/button.js";
-import { chart } from "../../ui/chart.js";
+import { chartCard } from "../../ui/chart.js";
 import { card, empty, pageHead, places } from "../../ui/layout.js";
 import { table } from "../../ui/table.js";
 import { view } from "../../ui/view.js";
@@ -120,15 +120,6 @@ function trafficCard(steps) {
   const all = sumCounts(steps.flatMap(linesOf));
   const head = { figure: size(all.sent_bytes), note: `sent, ${size(all.received_bytes)} received` };
   return chartCard(head, { title: "Traffic", series: ["Sent", "Received"], points, unit: "bytes", shape: "bars" });
-}
-
-/**
- * @param {{figure: string, note: string}} head
- * @param {import("../../ui/chart.js").Plan} plan
- */
-function chartCard({ figure, note }, plan) {
-  const text = h("span", { class: "key-figure" }, h("strong", {}, figure), ` ${note}`);
-  return card({ title: plan.title, text }, chart(plan));
 }
 
 /**
