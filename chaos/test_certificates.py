@@ -97,7 +97,7 @@ def node_id(cluster, name):
 
 
 def test_every_method_command_and_query_has_a_row_in_the_table_of_rights():
-    handled = {"disks/order"}
+    handled = {"disks/order", "metadata/activity"}
     for service, path in (("metadata", "src/meta/metadata/service/handler.rs"), ("storage", "src/data/storage/handler.rs")):
         handled |= {f"{service}/{method}" for method in re.findall(r'"([a-z-]+)" =>', source(path))}
     assert set(METHODS) == handled == set(re.findall(r'allow\("(.*?)"', source("src/run/node/rights.rs")))
