@@ -46,7 +46,7 @@ def statements(tenant):
 
 def switch(console, opener, values, submit, result):
     enter(console, opener, values)
-    console.click(submit)
+    console.page.get_by_role("dialog").get_by_role("button", name=submit, exact=True).click()
     expect(console.page.get_by_role("dialog", name="What strangers get")).to_contain_text(result)
     finish(console, "Close")
 
@@ -99,10 +99,7 @@ def test_the_switch_lifts_a_block_only_on_request_and_an_acl_opens_only_the_list
     block = tenant.s3.get_public_access_block(**at)["PublicAccessBlockConfiguration"]
     assert ([name for name in BLOCKS if block[name]], status_of(tenant, "file")) == (BLOCKS[:2], 200)
     tenant.account.admin.call("account", "block-public-access", tenant.account.account_id)
-    console.click("Make private")
-    console.click("Make private")
-    console.sees("A stranger cannot read")
-    finish(console, "Close")
+    switch(console, "Make private", {}, "Make private", "A stranger cannot read")
     console.click("Make public")
     console.sees("The account's public access block")
 

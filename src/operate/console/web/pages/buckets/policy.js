@@ -62,8 +62,14 @@ export const policy = documentSection({
 });
 
 /** @param {import("./editor.js").Editor} editor */
-async function add(editor) {
-  const users = await listUsers();
+function add(editor) {
+  /** @type {Awaited<ReturnType<typeof listUsers>>} */
+  let users = [];
+  const offers = h("datalist", { id: "users" });
+  listUsers().then((listed) => {
+    users = listed;
+    offers.append(...users.map(({ name }) => h("option", { value: name })));
+  });
   const change = (/** @type {Stored} */ current, /** @type {FormData} */ data) => {
     const [who, rights, prefix] = ["who", "rights", "prefix"].map((name) => String(data.get(name)));
     const [arn, keys] = [ownArn(editor.bucket), prefixPattern(current, asFolder(edited(prefix)))];
@@ -87,11 +93,7 @@ async function add(editor) {
       list: "users",
       hint: "A user's name, * for everybody, an account's id, or the ARN of a user or role.",
     }),
-    h(
-      "datalist",
-      { id: "users" },
-      users.map(({ name }) => h("option", { value: name })),
-    ),
+    offers,
     select("May", { name: "rights" }, [
       ["read", "read objects"],
       ["list", "read and list objects"],
