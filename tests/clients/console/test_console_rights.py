@@ -1,10 +1,15 @@
 """The console's forecast of rights and its list of usable buckets, compared with real requests."""
 
 import re
+from urllib.parse import parse_qsl, urlsplit
 
+from harness import sign_on
 from harness.accounts import admin_cli, random_name
 from harness.console_http import Visitor
-from harness.identity import Tenant, allow, code_of, deny, policy
+from harness.identity import Tenant, allow, code_of, deny, policy, trusting
+from harness.sign_on import Provider, SigningKey
+
+authority = sign_on.authority
 
 KEYS = ["file", "home/ann/a", "home/ann/locked/a", "home/bob/a", "shared/a", "public"]
 
@@ -136,3 +141,26 @@ def test_a_user_in_a_namespace_sees_the_buckets_of_that_namespace(store):
     assert usable(store, ann) == {tenant.bucket: ("list",)}
     needs = [{"action": action, "bucket": tenant.bucket} for action in ("s3:ListBucket", "s3:PutObject")]
     assert may(Visitor(store.console_url).sign_in(ann), *needs) == [True, False]
+
+
+def test_a_person_from_single_sign_on_gets_the_folder_of_their_claim(own_server, authority, tmp_path):
+    store, admin = own_server.start(), admin_cli(own_server)
+    iam, client = store.client("iam"), ["--client-id", "cairn"]
+    for name in ("homes", "payroll"):
+        store.client("s3").create_bucket(Bucket=name)
+    with Provider(authority, [SigningKey(tmp_path / "key", "RSA")]) as provider:
+        provider.changed_fields = {f"{name}_endpoint": f"{provider.url}/{name}" for name in ("authorization", "token")}
+        arn = admin.call("provider", "set", provider.url, *client, "--authority", authority.pem)["arn"]
+        audience = {"StringEquals": {f"{provider.name}:aud": "cairn"}}
+        trust = trusting(arn, "sts:AssumeRoleWithWebIdentity", "Federated", Condition=audience)
+        iam.create_role(RoleName="staff", AssumeRolePolicyDocument=trust)
+        home = allow("s3:ListBucket", "arn:aws:s3:::homes", **below(f"${{{provider.name}:sub}}/*"))
+        iam.put_role_policy(RoleName="staff", PolicyName="home", PolicyDocument=policy(home))
+        admin.call("provider", "set-console", provider.url, *client, "--role", "staff")
+        visitor = Visitor(store.console_url)
+        begun = visitor.send("POST", "api/sign-in/oidc", json={"provider": provider.url, "redirect_uri": "x"}).json()
+        nonce = dict(parse_qsl(urlsplit(begun["url"]).query))["nonce"]
+        provider.changed_fields["id_token"] = provider.token(nonce=nonce, sub="ann")
+        assert visitor.attempt(method="oidc", code="code", **begun).status == 200
+    listed = visitor.send("GET", "api/buckets").json()["buckets"]
+    assert [(one["name"], one["prefixes"]) for one in listed] == [("homes", ["ann/"])]

@@ -1,7 +1,7 @@
 // The page of a folder. visits.js describes its URL.
 
 import { isError } from "../../api/http.js";
-import { ifAllowed } from "../../api/rights.js";
+import { ifAllowed, may } from "../../api/rights.js";
 import { s3 } from "../../api/services.js";
 import { h } from "../../lib/dom.js";
 import { go, href } from "../../lib/route.js";
@@ -110,6 +110,9 @@ function finder(address) {
   const onchange = () => goAndFocus({ ...address, after: "", versions: versions ? "" : "1" }, "versions");
   const versionBox = check("Show versions and deleted objects", { name: "versions", checked: !!versions, onchange });
   const sender = h("button", { class: "button", "aria-label": "Search" }, icon("search"));
+  const form = h("form", { role: "search", onsubmit: search }, field, sender);
+  // Nearly everybody may search, so the field shows before the answer.
+  may({ action: "s3:ListBucket", bucket, prefix }).then((isAllowed) => isAllowed || form.remove());
   // On a phone, the rarer controls wait behind this button.
   const more = button("More", () => {
     more.ariaExpanded = String(more.ariaExpanded !== "true");
@@ -119,7 +122,7 @@ function finder(address) {
   return h(
     "div",
     { class: "row finder" },
-    h("form", { role: "search", onsubmit: search }, field, sender),
+    form,
     more,
     button("Go to key", () => goToKey(address)),
     versions ? versionBox : ifAllowed({ action: "s3:ListBucketVersions", bucket, prefix }, versionBox),
