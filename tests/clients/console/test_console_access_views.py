@@ -66,7 +66,7 @@ def test_access_looks_right_when_empty_and_in_its_dialogs(visit, tenant):
         show(console, f"access-{page}")
         console.examine(f"access-{page}-empty")
     console.click("Create user")
-    enter(console, {"Name": "ann", "Bucket": "reports"})
+    enter(console, {"Name": "ann", "Bucket": tenant.bucket})
     console.examine("access-create-user")
     console.submit("Create user")
     console.sees("Copy the secret key now")
