@@ -8,6 +8,7 @@ import pytest
 
 from harness import manual
 from harness.processes import cairn_binary, clean_environment, run
+from harness.websites import with_website_port
 
 
 def said(*words):
@@ -84,3 +85,20 @@ def test_the_consoles_of_a_cluster_follow_its_other_ports(own_cluster):
     own_cluster.metadata_count = own_cluster.storage_count = own_cluster.gateway_count = 1
     cluster = own_cluster.start()
     assert cluster.console_url == f"http://127.0.0.1:{cluster.first_port + 7}/"
+
+
+@pytest.mark.slow
+def test_the_page_on_sharing_works_from_top_to_bottom(own_server, tmp_path):
+    own_server.disk_count = 1
+    server = with_website_port(own_server)
+    script = "".join(manual.blocks("Share and publish"))
+    (tmp_path / "cairn").symlink_to(cairn_binary())
+    shell = manual.shell_of(server)
+    printed = run([*manual.BASH, script], shell | {"PATH": f"{tmp_path}:{shell['PATH']}"}).stdout.decode()
+    assert "The report" in printed and "The press kit" in printed
+
+    def get(*arguments):
+        return run(["curl", "--silent", *arguments], shell).stdout.decode()
+
+    assert "AccessDenied" in get(f"{server.endpoint}/shared/press/kit.txt")
+    assert get("--header", "Host: pages.localhost", f"http://127.0.0.1:{server.website[1]}/") == "<h1>Welcome</h1>\n"
