@@ -8,15 +8,15 @@ import { sleep } from "../../lib/tasks.js";
 
 /** @typedef {{bucket: string, entry: import("./listing.js").Entry}} Source */
 
-/** Twice the size of a tile, for dense screens. */
-const RECIPE = "image/resize,w_320,h_320/format,webp/quality,q_75";
+/** Twice the size of a tile, for dense screens. Chromium cannot decode the server's WebP of up to 16 by 16 pixels. */
+const RECIPE = "image/resize,w_320,h_320/format,jpg/quality,q_75";
 /** The formats and the largest file that the server takes (docs/reference/oss-images.md). */
 const NAMES = /\.(bmp|gif|jpe?g|png|webp)$/i;
 const FILE_BYTES_MAX = 20 << 20;
 /** Leaves half of the browser's six connections to the list and the uploads. */
 const REQUESTS_MAX = 3;
 const RETRY_SECONDS = [1, 2, 4, 8];
-/** About 15 MiB. */
+/** About 20 MiB. */
 const KEPT_MAX = 1000;
 
 /** @type {WeakMap<Element, Source>} */
