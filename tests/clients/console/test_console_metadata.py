@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from playwright.sync_api import expect
 
+from harness.accounts import new_account
 from harness.console import AWKWARD_TEXTS
 from harness.console_http import Visitor
 from harness.console_objects import enable_versioning, fact, object_view, shown
@@ -152,6 +153,17 @@ def test_an_edit_needs_the_rights_of_a_write_and_takes_only_metadata(store, tena
     s3.delete_object(Bucket=bucket, Key="file")
     assert edit(owner, bucket, "file", {"expires": "0"}, revision).status == 404
     assert code_of(s3.head_object, Bucket=bucket, Key="file") == "404"
+
+
+def test_an_edit_takes_no_object_away_from_another_account(store, tenant, owner):
+    at, other = {"Bucket": tenant.bucket, "Key": "theirs"}, new_account(store)
+    ownership = {"Rules": [{"ObjectOwnership": "ObjectWriter"}]}
+    tenant.s3.put_bucket_ownership_controls(Bucket=tenant.bucket, OwnershipControls=ownership)
+    tenant.set_bucket_policy(allow(["s3:PutObject", "s3:PutObjectAcl"], tenant.objects, Principal={"AWS": other.arn}))
+    other.client(store).put_object(**at, ACL="bucket-owner-full-control")
+    before = tenant.s3.get_object_acl(**at)["Owner"]
+    assert b"Another account owns" in edit(owner, tenant.bucket, "theirs", {"expires": "0"}).data
+    assert tenant.s3.get_object_acl(**at)["Owner"] == before
 
 
 def test_the_dialog_warns_or_refuses_beforehand_and_a_reader_gets_no_button(store, tenant, visit):

@@ -158,7 +158,7 @@ def test_nothing_in_the_frame_of_a_pdf_runs_in_the_console_or_frames_it(store, s
         show(console, s3, bucket, f"{kind}/both.pdf", Body=f"%PDF-1.4\n{body}", ContentType=kind)
         holds_only_the_viewer()
 
-        def replace_first(route, kind=kind, body=body):
+        def replace_first(route, _request, kind=kind, body=body):
             s3.put_object(Bucket=bucket, Key=f"{kind}/swapped.pdf", Body=body, ContentType=kind)
             route.continue_()
 
@@ -167,6 +167,8 @@ def test_nothing_in_the_frame_of_a_pdf_runs_in_the_console_or_frames_it(store, s
         holds_only_the_viewer()
         assert s3.get_object(Bucket=bucket, Key=f"{kind}/swapped.pdf")["Body"].read() == body.encode()
     assert "has run" not in said and page.evaluate("localStorage.ran") is None
+    # The viewer refuses the link to a script with an error of its own.
+    console.errors[:] = [error for error in console.errors if "at PdfNavigator" not in error]
 
     # A page on the S3 port gets the cookie sent. Even with the ticket, it can frame neither the PDF nor the console.
     tab = console.context.new_page()

@@ -25,6 +25,8 @@ const SAMPLE_BYTES = 4096;
 const PICTURE_BYTES_MAX = 64 * 2 ** 20;
 /** @type {Partial<Record<import("./kinds.js").Kind, "img" | "audio" | "video">>} */
 const MEDIA_TAGS = { picture: "img", audio: "audio", video: "video" };
+/** The viewer's list of pages would take half of the frame. */
+const PDF_VIEW = "#navpanes=0&view=FitH";
 const TABS = /^text\/tab-separated-values|\.tsv(\.gz|\.bz2)?$/i;
 
 /**
@@ -116,7 +118,7 @@ async function pdf(place) {
     return empty({ icon: "file", title: "PDF document", text: "This browser shows no PDF within a page.", action });
   const caution = "A PDF can ask questions and hold links of its own. Never type a secret key into it.";
   return [
-    h("iframe", { class: "object-pdf", title: `PDF ${nameOf(place.key)}`, src: url }),
+    h("iframe", { class: "object-pdf", title: `PDF ${nameOf(place.key)}`, src: url + PDF_VIEW }),
     h("div", { class: "spread" }, h("p", { class: "hint" }, caution), action),
   ];
 }

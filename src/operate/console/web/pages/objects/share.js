@@ -2,6 +2,8 @@
 
 import { isError } from "../../api/http.js";
 import { link } from "../../api/services.js";
+import { session } from "../../api/session.js";
+import { ENDPOINT_IS_A_GUESS } from "../../lib/addresses.js";
 import { fill, h } from "../../lib/dom.js";
 import { time } from "../../lib/format.js";
 import { copyButton } from "../../ui/button.js";
@@ -44,7 +46,7 @@ export async function share(place, etag) {
     const made = await timedLink(place, etag, seconds);
     if (target.value === seconds) fill(shown, made);
   };
-  const stays = "The object is public. This URL does not expire, and works for as long as the object stays public.";
+  const stays = `It works for as long as the object stays public. ${session().public_url ? "" : ENDPOINT_IS_A_GUESS}`;
   const dialog = showDialog(
     { title: `Share ${place.key}` },
     reach?.state === "public" && [linkField("Public URL", reach.url, stays), h("h3", {}, "Or a link that expires")],

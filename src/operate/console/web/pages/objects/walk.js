@@ -3,7 +3,6 @@
 import { h } from "../../lib/dom.js";
 import { href } from "../../lib/route.js";
 import { button } from "../../ui/button.js";
-import { neighboursOf } from "./neighbours.js";
 
 /** @typedef {"previous" | "next"} Side */
 
@@ -20,7 +19,9 @@ let focused;
 /** @param {import("./stored.js").Place} place */
 export function walkButtons({ bucket, key }) {
   // A visitor who may not list has no neighbours.
-  const neighbours = neighboursOf(bucket, key).catch(() => ({ previous: null, next: null }));
+  const neighbours = import("./neighbours.js")
+    .then(({ neighboursOf }) => neighboursOf(bucket, key))
+    .catch(() => ({ previous: null, next: null }));
   const step = async (/** @type {Side} */ side) => {
     const other = (await neighbours)[side];
     if (other === null || !element.isConnected) return;
