@@ -1,6 +1,5 @@
 //! The calls to a board. They travel as JSON (`docs/internals/formats/metadata-messages.md`).
 
-use cairn_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::history::Sample;
@@ -14,13 +13,6 @@ pub struct BoardCall(pub(crate) Call);
 #[derive(Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct BoardAnswer(pub(crate) Answer);
-
-impl BoardCall {
-    /// Returns the node for which the call speaks, if it is a report.
-    pub fn sender(&self) -> Option<NodeId> {
-        if let Call::Report(report) = &self.0 { Some(NodeId(report.node)) } else { None }
-    }
-}
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

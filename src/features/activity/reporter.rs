@@ -25,13 +25,14 @@ pub(crate) struct Reporter<'a> {
 }
 
 impl Reporter<'_> {
-    /// Never returns. The board sets the pace, because it answers when the next report is due.
+    /// Reports until shutdown. The board sets the pace, because it answers when the next report is due.
     pub(crate) async fn report_to(self, link: Link) {
         let Self { activity, started, .. } = self;
         let (clock, tracer) = (&activity.context.clock, &activity.own.tracer);
         let mut needs_history = true;
         let mut answered = started;
-        loop {
+        // During a shutdown the own board answers at once, so a further round would never yield.
+        while !activity.context.tasks.is_shutting_down() {
             let place = self.wait_for_place(link).await;
             let answer = activity.call(place.as_ref(), Call::Report(self.report(link, needs_history))).await;
             if let Some(Answer::Orders(orders)) = answer {

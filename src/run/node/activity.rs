@@ -104,7 +104,6 @@ impl Handler for WithBoard {
         }
         let call: BoardCall = serde_json::from_slice(&message.head)
             .map_err(|_| Failure::plain(ErrorKind::Invalid, "the node does not know this call to its board"))?;
-        call.sender().map_or(Ok(()), |node| caller.require_node(node))?;
         let answer = serde_json::to_vec(&self.board.answer(call).await).expect("strings and numbers always serialise");
         Ok(Message::of(answer.into()))
     }
