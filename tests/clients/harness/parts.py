@@ -188,7 +188,12 @@ COSTLY_CLIENTS = {
     "opentofu",
 }
 COSTLY_FIXTURES = {"mc"}
-NEED_MC = {"test_minio_tools.py::test_mc_admin_info_is_only_for_administrators"}
+NEED_MC = {
+    "test_minio_tools.py::test_mc_admin_info_is_only_for_administrators",
+    "test_activity.py::test_a_trace_shows_failed_authentication_but_no_secret_and_no_control_character",
+    "test_activity.py::test_only_administrators_trace_and_a_trace_ends_with_the_right",
+    "test_activity.py::test_a_reader_that_falls_behind_stops_no_request_and_learns_how_many_were_dropped",
+}
 NEED_MINIO_AND_SEAWEEDFS = {"test_peers_run.py"}
 
 TABLES = (
