@@ -17,6 +17,9 @@ FILTERS = [
     ["--method", "GET"],
     ["--funcname", "s3.GetObject"],
 ]
+BUCKET_READS = """head_bucket list_objects list_objects_v2 list_object_versions list_multipart_uploads
+    get_bucket_location get_bucket_versioning get_bucket_policy get_bucket_tagging get_bucket_encryption
+    get_object_lock_configuration get_bucket_lifecycle_configuration get_bucket_notification_configuration"""
 RULES = {"Rules": [{"Status": "Enabled", "Filter": {"Prefix": "old/"}, "Expiration": {"Days": 9}}]}
 
 
@@ -34,11 +37,7 @@ def work(s3):
     s3.put_bucket_notification_configuration(**bucket, NotificationConfiguration={})
     for read in (s3.get_object, s3.head_object, s3.get_object_tagging):
         read(**where)
-    for name in (
-        "head_bucket list_objects list_objects_v2 list_object_versions list_multipart_uploads get_bucket_location "
-        "get_bucket_versioning get_bucket_policy get_bucket_tagging get_bucket_encryption get_object_lock_configuration "
-        "get_bucket_lifecycle_configuration get_bucket_notification_configuration"
-    ).split():
+    for name in BUCKET_READS.split():
         with suppress(ClientError):
             getattr(s3, name)(**bucket)
     upload = {**where, "UploadId": s3.create_multipart_upload(**where)["UploadId"]}
