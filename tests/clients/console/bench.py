@@ -18,6 +18,7 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, Request, expect
 
+from console.head_instructions import compare_heads
 from harness.console import Console, chromium
 from harness.deployment import Deployment, start_deployment
 from harness.figures import Figure
@@ -280,11 +281,15 @@ GOALS = {
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("--goals", nargs="+", choices=GOALS, default=list(GOALS), help="the goals to measure")
+    parser.add_argument(
+        "--goals", nargs="+", choices=[*GOALS, "head"], default=[*GOALS, "head"], help="the goals to measure"
+    )
     parser.add_argument("--keys", type=int, default=1_000_000, help="the keys in the large folder")
     parser.add_argument("--sorted-keys", type=int, default=100_000, help="the keys that are sorted and searched")
     parser.add_argument("--upload-mib", type=int, default=2_048, help="the size of the uploaded file")
     parser.add_argument("--idle-seconds", type=float, default=30, help="the time of a round with open consoles")
+    parser.add_argument("--earlier-binary", type=Path, help="the binary with whose HEAD that of CAIRN_BIN is compared")
+    parser.add_argument("--heads", type=int, default=2_000, help="the HEADs whose instructions are counted")
     return parser.parse_args()
 
 
@@ -294,6 +299,13 @@ def main() -> None:
     os.environ.pop("CAIRN_TEST_WEB_FROM_CHECKOUT", None)
     print(Figure.heading("console"))
     for goal in options.goals:
+        # This goal starts its own servers, under callgrind.
+        if goal == "head":
+            earlier = options.earlier_binary
+            print(
+                compare_heads(earlier, options.heads) if earlier else "instructions of a HEAD: needs --earlier-binary"
+            )
+            continue
         with (
             tempfile.TemporaryDirectory(prefix="cairn-bench-", dir=os.environ.get("CAIRN_TEST_DIR")) as folder,
             closing(start_deployment("cluster" if goal == "idle" else "server", Path(folder))) as store,
