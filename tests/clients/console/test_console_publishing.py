@@ -157,7 +157,7 @@ def test_a_website_turns_green_when_a_visitor_is_served(server, visit):
     assert fetch(card.get_by_role("link").get_attribute("href")).body == b"welcome"
     only_links = {"Allowed pages": "http://a.test/", "Allow requests that name no page": False}
     change(console, "Edit referer rules", only_links)
-    expect(card).to_contain_text("A visitor gets 403 AccessDenied.")
+    expect(card).to_contain_text("The referer rules refuse visitors.")
 
 
 def test_referer_rules_and_styles_take_effect(server, visit):

@@ -19,7 +19,7 @@ import { makePublic } from "./public-switch.js";
 /** @typedef {import("./editor.js").Editor} Editor */
 /** @typedef {{index: string, redirectsAll: boolean}} Site */
 /**
- * @typedef {object} Visit the server's answer, and whether the bucket is known to lack the index document
+ * @typedef {object} Visit the server's answer, with the causes that the page has found
  * @property {string} bucket with its namespace
  * @property {number | null} port
  * @property {boolean} is_loopback
@@ -30,6 +30,7 @@ import { makePublic } from "./public-switch.js";
  * @property {boolean} is_redirect
  * @property {boolean} is_index_public
  * @property {boolean} lacksIndex
+ * @property {boolean} needsReferer whether the referer rules refuse a visitor who types the address
  */
 
 const ADDRESSES_MAX = 5;
@@ -44,11 +45,10 @@ export function websiteEffect(editor, site) {
   const load = async (signal) => {
     const visit = await askEffect("website", query, { signal });
     const isMissing = (/** @type {unknown} */ error) => isError(error, 404);
-    const asks = site.index && visit.status !== 200;
-    return {
-      ...visit,
-      lacksIndex: Boolean(asks) && (await s3("HEAD", query, { signal }).then(() => false, isMissing)),
-    };
+    const asks = Boolean(site.index) && visit.status !== 200;
+    const lacksIndex = asks && (await s3("HEAD", query, { signal }).then(() => false, isMissing));
+    const refusal = visit.status === 403 ? (await askEffect("public", query, { signal })).refusal : null;
+    return { ...visit, lacksIndex, needsReferer: Boolean(refusal?.includes("referer")) };
   };
   return view({
     load,
@@ -124,6 +124,10 @@ function missingAddress(editor, visit) {
 function missingPage({ bucket, reload }, site, visit) {
   if (site.redirectsAll ? visit.is_redirect : visit.status === 200 && !visit.code) return [];
   if (visit.is_redirect && visit.is_index_public && !visit.lacksIndex) return [];
+  if (visit.needsReferer) {
+    const mend = " They must allow requests that name no page, such as a typed address.";
+    return [stateLine([h("strong", {}, "The referer rules refuse visitors."), mend])];
+  }
   if (!site.index && !site.redirectsAll)
     return [stateLine([h("strong", {}, "No index document is set."), " Edit the website."])];
   const open = button("Make public", async () => (await makePublic(bucket, "")) && reload(), {
@@ -145,7 +149,7 @@ function missingPage({ bucket, reload }, site, visit) {
       ),
   ].filter(Boolean);
   const answer = h("strong", {}, `A visitor gets ${visit.status} ${visit.code ?? ""}.`);
-  const advice = " Check the referer rules, and that the index document exists and has no KMS or customer's key.";
+  const advice = " Check that the index document exists and has no KMS or customer's key.";
   return causes.length > 0 ? causes : [stateLine([answer, advice])];
 }
 
