@@ -52,7 +52,9 @@ def test_the_built_in_policies_are_those_of_the_server(visit, tenant):
 
 def test_a_refused_deletion_leaves_the_keys_and_an_unlisted_policy_can_be_typed(visit, tenant):
     ann = tenant.user("ann")
-    clerk = tenant.user("clerk", allow("iam:*"), deny(["iam:DeleteUser", "iam:ListPolicies"]))
+    clerk = tenant.user(
+        "clerk", allow("iam:*"), deny("iam:DeleteUser", tenant.arn("user/ann")), deny("iam:ListPolicies")
+    )
     console = visit(tenant.store, "access-user?name=ann", who=clerk)
     console.click("Attach policy")
     console.field("Policy").fill("aws/AmazonS3ReadOnlyAccess")
