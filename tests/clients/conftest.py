@@ -2,6 +2,7 @@
 what they expect of the binary."""
 
 import functools
+import inspect
 import os
 import random
 import shutil
@@ -118,6 +119,9 @@ def pytest_itemcollected(item):
     """Keeps the cluster tests of `core` in one test process, so that only one shared cluster starts."""
     if kind_of(item) == "cluster" and item.stash[PART] is Part.CORE:
         item.add_marker(pytest.mark.xdist_group("cluster"))
+    # `make screenshots` selects by this word.
+    if item.path.is_relative_to(CONSOLE) and ".examine(" in inspect.getsource(item.function):
+        item.extra_keyword_matches.add("_looks_")
 
 
 @pytest.hookimpl(wrapper=True)
