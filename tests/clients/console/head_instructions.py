@@ -2,6 +2,7 @@
 
 import http.client
 import re
+import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -17,6 +18,19 @@ from harness.signing import plain
 START_SECONDS_MAX = 900
 WARMING_HEADS = 100
 RATIO_MAX = 1.02
+# Runs a command on amd64 as if Linux lacked prctl(PR_GET_AUXV). Under valgrind that call names a vDSO which is not
+# mapped, and rustix crashes on it. Without the call, rustix reads /proc/self/auxv, which valgrind corrects.
+WITHOUT_PR_GET_AUXV = """
+import ctypes, errno, os, struct, sys
+LOAD, EQUAL, RETURN, PRCTL, GET_AUXV, FAIL, ALLOW = 0x20, 0x15, 0x06, 157, 0x41555856, 0x50000, 0x7FFF0000
+steps = [(LOAD, 0, 0, 0), (EQUAL, 0, 3, PRCTL), (LOAD, 0, 0, 16), (EQUAL, 0, 1, GET_AUXV)]
+steps += [(RETURN, 0, 0, FAIL | errno.EINVAL), (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+NO_NEW_PRIVILEGES, SET_SECCOMP, FILTER, prctl = 38, 22, 2, ctypes.CDLL(None).prctl
+assert prctl(NO_NEW_PRIVILEGES, 1, 0, 0, 0) == 0
+assert prctl(SET_SECCOMP, FILTER, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+os.execvp(sys.argv[1], sys.argv[1:])
+"""
 
 
 def compare_heads(earlier_binary: Path, heads: int) -> Figure:
@@ -35,7 +49,8 @@ def instructions_of_head(binary: Path | str, heads: int) -> float:
         closing(SmallServer(folder)) as server,
     ):
         counts = Path(folder, "counts")
-        server.launcher = ["valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={counts}"]
+        server.launcher = [sys.executable, "-c", WITHOUT_PR_GET_AUXV]
+        server.launcher += ["valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={counts}"]
         wait_ready(server.launch().admin.url, server.daemon, START_SECONDS_MAX)
         server.s3(retries=5).create_bucket(Bucket="bench")
         server.s3(retries=5).put_object(Bucket="bench", Key="key", Body=bytes(1_024))
