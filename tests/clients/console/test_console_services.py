@@ -276,7 +276,7 @@ def test_help_and_runbooks_are_read_in_the_console(visit, server):
     console.sees("CairnDiskMissing")
     console.submit("Close")
 
-    main.get_by_role("button", name="Help").click()
+    console.click("Help")
     console.sees("The console shows")
     console.examine("manual")
     for page in sorted((CHECKOUT / "docs/operate").glob("*.md")):

@@ -7,9 +7,11 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import expect
 
+from harness.console import SIZES
 from harness.console_access import act, take_secret
 from harness.console_cluster import verdict
-from harness.console_settings import change, enter, finish
+from harness.console_settings import change, enter, finish, settings_of
+from harness.identity import allow
 from harness.raw_http import send
 from harness.signing import plain
 from harness.waiting import DEADLINE_SECONDS, wait_until
@@ -124,3 +126,26 @@ def test_an_administrator_replaces_a_missing_disk_and_takes_a_backup(team, own_s
         admin.click("Download backup")
     assert download.value.path().stat().st_size > 0
     expect(admin.card("Metadata backups")).to_contain_text("The last backup is")
+
+
+def test_a_bucket_that_the_manuals_policy_opens_is_closed_by_the_switch(visit, tenant):
+    tenant.set_bucket_policy(allow("s3:GetObject", f"arn:aws:s3:::{tenant.bucket}/*", Principal="*"))
+    address = f"{tenant.store.endpoint}/{tenant.bucket}/file"
+    assert fetch(address)[0] == 200
+    console = settings_of(visit, tenant)
+    console.click("Make private")
+    console.click("Make private")
+    console.sees("What strangers get")
+    assert fetch(address)[0] == 403
+
+
+def test_a_phone_shows_the_help_and_all_sections_in_one_row(visit, store):
+    console = visit(store)
+    console.page.set_viewport_size(SIZES["narrow"])
+    expect(console.button("Help")).to_be_in_viewport(ratio=1)
+    sections = console.page.get_by_role("navigation", name="Sections").get_by_role("link")
+    expect(sections).to_have_count(7)
+    for section in sections.all():
+        expect(section).to_be_in_viewport(ratio=1)
+    assert len({section.bounding_box()["y"] for section in sections.all()}) == 1
+    console.examine("frame")

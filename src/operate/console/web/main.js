@@ -61,7 +61,11 @@ function showPage() {
   const name = route.page || "buckets";
   const [family] = name.split("-");
   const links = SECTIONS.filter((section) => !section.needsMark || session().mark).map((section) => {
-    const attributes = { href: href(section.names[0]), "aria-current": section.names.includes(family) && "page" };
+    const attributes = {
+      href: href(section.names[0]),
+      title: section.label,
+      "aria-current": section.names.includes(family) && "page",
+    };
     return h("a", attributes, icon(section.icon), section.label);
   });
   fill(byId("sections"), links);

@@ -5,8 +5,9 @@ import { h } from "../lib/dom.js";
 import { button } from "./button.js";
 
 export function about() {
-  const { version } = session();
-  return h("p", { class: "about hint" }, version && `Cairn ${version} · `, manualLink("Help", "console.md"));
+  const { version, mark } = session();
+  const help = manualLink("Help", mark ? "console.md" : "console-files.md");
+  return h("p", { class: "about hint" }, version && h("span", {}, `Cairn ${version}`), help);
 }
 
 /**

@@ -12,12 +12,13 @@ const SID = "PublicReadByConsole";
 const statementFor = (Resource) => ({ Sid: SID, Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource });
 
 /**
- * Returns the folders that a statement opens, or null unless the switch has written it. "" is the whole bucket.
+ * Returns the folders that a statement opens, or null unless it has the switch's form. "" is the whole bucket. A
+ * statement without a name counts too, as in the manual's commands.
  * @param {Statement} statement
  */
 function foldersOf(statement) {
   const sorted = (/** @type {Statement} */ one) => Object.fromEntries(Object.entries(one).sort());
-  if (!isSame(sorted(statement), sorted(statementFor(statement.Resource)))) return null;
+  if (!isSame(sorted({ Sid: SID, ...statement }), sorted(statementFor(statement.Resource)))) return null;
   const patterns = [statement.Resource].flat().map((arn) => String(arn).match(/^[^/]*\/((?:[^*?$]|\$\{[*?$]\})*)\*$/s));
   const folders = patterns.flatMap((found) => found?.[1].replace(/\$\{(.)\}/g, "$1") ?? []);
   return folders.length === patterns.length ? folders : null;

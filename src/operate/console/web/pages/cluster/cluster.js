@@ -3,7 +3,6 @@
 import { session } from "../../api/session.js";
 import { h } from "../../lib/dom.js";
 import { href } from "../../lib/route.js";
-import { about } from "../../ui/about.js";
 import { icon } from "../../ui/icon.js";
 import { empty, pageHead } from "../../ui/layout.js";
 import { notice } from "../../ui/notice.js";
@@ -25,7 +24,7 @@ import { problemsOf, tolerances, UNKNOWN_VERDICT, verdictOf } from "./verdict.js
 const SHOWN_OF_A_KIND = 3;
 
 export function clusterPage() {
-  const head = pageHead({ title: "Cluster", actions: about() });
+  const head = pageHead({ title: "Cluster" });
   const text = "Only administrators and viewers see the cluster. Ask an administrator for such a role.";
   if (!session().mark) return [head, empty({ icon: "lock", title: "You may not see this page", text })];
   const refresh = () => renewStatus().then(() => shown.reload());
