@@ -23,6 +23,7 @@ const SYNONYMS: [&[&str]; 14] = [
     &["trace", "log", "top"],
 ];
 const S3_WORDS: [&str; 11] = ["ls", "cp", "mv", "rm", "mb", "rb", "sync", "put", "get", "upload", "s3"];
+const S3_HINT: &str = "buckets and objects need an S3 client, such as `aws s3`, or the console";
 const GUESSES_MAX: usize = 3;
 
 /// Returns advice for `words`, the refused command line without the program's name.
@@ -40,9 +41,12 @@ pub(crate) fn hint(cairn: &Command, words: &[String]) -> Option<String> {
             Some(format!("a directory needs a flag: `cairn {role} {}`", flags.join(" ")))
         }
         ["version"] => Some("try `cairn --version`".to_owned()),
-        [word, ..] if S3_WORDS.contains(&word) => {
-            Some("buckets and objects need an S3 client, such as `aws s3`, or the console".to_owned())
+        ["cluster", "status"] => Some("try `cairn admin status`".to_owned()),
+        ["stop" | "down"] | ["cluster", "stop" | "down"] => {
+            Some("press Ctrl-C where it runs, or send it SIGTERM".to_owned())
         }
+        [word, ..] if S3_WORDS.contains(&word) => Some(S3_HINT.to_owned()),
+        ["admin", "bucket", "create" | "add" | "delete" | "remove", ..] => Some(S3_HINT.to_owned()),
         _ if known < typed.len() && reached.has_subcommands() => nearest(cairn, &typed, known),
         _ => None,
     }
@@ -96,6 +100,7 @@ mod tests {
             ("status --json", "admin status"),
             ("server ./data", "server --data ./data"),
             ("serve", "server"),
+            ("cluster status", "admin status"),
             ("admin backup today.bak", "admin metadata backup"),
             ("admin webhook add", "admin target add"),
             ("admin user add ann", "admin user create"),
