@@ -85,9 +85,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "create" => create(client, output, matches),
         "list" if matches.get_flag("all") => output.print(&all_keys(client)?, list_of_all),
         "list" => list_of_owner(client, output, matches),
-        "disable" => {
-            output.print(&client.call(&SetKeyState { access_key: id(), state: EnabledState::Disabled })?, info)
-        }
+        "disable" => disable(client, output, id()),
         "enable" => output.print(&client.call(&SetKeyState { access_key: id(), state: EnabledState::Active })?, info),
         "delete" => {
             let text = format!("access key '{}' is deleted\n", id());
@@ -106,6 +104,16 @@ fn create(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> 
     };
     let secret_key = ShownSecret::new(SecretKey::new(secret_key));
     output.print(&client.call(&ImportKey { account, user, access_key, secret_key, name, expires })?, imported)
+}
+
+fn disable(client: &SignedClient, output: OutputFormat, access_key: String) -> Result<()> {
+    let key = client.call(&SetKeyState { access_key, state: EnabledState::Disabled })?;
+    output.print(&key, info)?;
+    if let Some(count) = key.other_active_keys {
+        let keys = if count == 1 { "key" } else { "keys" };
+        eprintln!("The owner still has {count} other active {keys}: see `cairn admin key list --all`.");
+    }
+    Ok(())
 }
 
 fn list_of_owner(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {

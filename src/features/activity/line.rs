@@ -28,6 +28,8 @@ pub struct TraceLine {
     pub user: Option<String>,
     /// The access key that the request names. One that Cairn has not found is cut to four characters and `…`.
     pub access_key: Option<String>,
+    /// For temporary credentials, such as a sign-in to the console: the access key that has asked for them, if known.
+    pub source_key: Option<String>,
     pub operation: String,
     /// `None` for the shared namespace.
     pub namespace: Option<String>,
@@ -55,7 +57,8 @@ impl TraceLine {
     /// Estimates the size of the line, in memory and as JSON.
     pub(crate) fn bytes(&self) -> usize {
         let headers = self.request_headers.iter().chain(&self.response_headers);
-        let texts = [&self.key, &self.user, &self.access_key].into_iter().flatten().chain([&self.path, &self.query]);
+        let optional = [&self.key, &self.user, &self.access_key, &self.source_key];
+        let texts = optional.into_iter().flatten().chain([&self.path, &self.query]);
         512 + headers.map(|(name, value)| name.len() + value.len() + 8).sum::<usize>()
             + texts.map(String::len).sum::<usize>()
     }
@@ -114,8 +117,8 @@ impl TraceFilter {
         };
         let is_user = |wanted: &str| {
             let session = line.user.as_deref().and_then(|user| user.rsplit('/').next());
-            [line.user.as_deref(), session, line.account.as_deref(), line.access_key.as_deref(), claimed_key]
-                .contains(&Some(wanted))
+            [line.user.as_deref(), session, line.account.as_deref()].contains(&Some(wanted))
+                || [line.access_key.as_deref(), line.source_key.as_deref(), claimed_key].contains(&Some(wanted))
                 || line.caller() == wanted
         };
         let is_status = |wanted: &str| match statuses(wanted) {

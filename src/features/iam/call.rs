@@ -44,6 +44,7 @@ pub(crate) struct CallValues<'a> {
     pub(crate) removed_tag_keys: Vec<String>,
     pub(crate) resource_tags: Tags,
     pub(crate) boundary: Option<String>,
+    pub(crate) is_about_other_user: bool,
     /// The session that a web identity asks for.
     pub(crate) web_session: Option<&'a Token>,
 }
@@ -85,6 +86,10 @@ impl RequestContext for CallValues<'_> {
             (Fact::PrincipalTag | Fact::TokenIssueTime | Fact::MultiFactorAuth, Some(_)) => Values::Absent,
             _ => self.request.map(|request| request.values(key)).unwrap_or_default(),
         }
+    }
+
+    fn is_about_other_user(&self) -> bool {
+        self.is_about_other_user
     }
 
     fn has_minio_rules(&self) -> bool {

@@ -146,15 +146,20 @@ impl RequestFacts {
         of_document.or_else(|| self.header(LEGAL_HOLD_HEADER))
     }
 
+    /// A forecast imagines a request that is signed like those of the console.
+    fn scheme(&self) -> Option<AuthScheme> {
+        if self.overrides.is_forecast { Some(AuthScheme::HeaderV4) } else { Some(self.signature?.scheme) }
+    }
+
     fn signature_version(&self) -> Option<&'static str> {
-        Some(match self.signature?.scheme {
+        Some(match self.scheme()? {
             AuthScheme::HeaderV4 | AuthScheme::QueryV4 | AuthScheme::PostV4 => "AWS4-HMAC-SHA256",
             AuthScheme::HeaderV2 | AuthScheme::QueryV2 | AuthScheme::PostV2 => "AWS",
         })
     }
 
     fn auth_type(&self) -> Option<&'static str> {
-        Some(match self.signature?.scheme {
+        Some(match self.scheme()? {
             AuthScheme::HeaderV4 | AuthScheme::HeaderV2 => "REST-HEADER",
             AuthScheme::QueryV4 | AuthScheme::QueryV2 => "REST-QUERY-STRING",
             AuthScheme::PostV4 | AuthScheme::PostV2 => "POST",
@@ -314,9 +319,16 @@ impl RequestContext for ConditionValues<'_> {
     }
 
     fn is_open(&self, key: &ConditionKey) -> bool {
-        self.request.overrides.is_forecast
-            && key.fact().varies_by_request()
-            && (key.fact() != Fact::Prefix || self.prefix.is_none() && self.action.scope() == ActionScope::Bucket)
+        let overrides = &self.request.overrides;
+        let is_listing =
+            matches!(self.action, Action::ListBucket | Action::ListBucketVersions | Action::ListBucketMultipartUploads);
+        overrides.is_forecast
+            && match key.fact() {
+                Fact::Prefix => self.prefix.is_none() && self.action.scope() == ActionScope::Bucket,
+                Fact::Delimiter | Fact::MaxKeys => is_listing,
+                _ if is_listing || overrides.is_plain || self.action == Action::ListAllMyBuckets => false,
+                fact => fact.varies_by_request(),
+            }
     }
 }
 

@@ -185,7 +185,7 @@ impl Details {
     fn trace(&mut self, known: Option<&KnownCaller>, progress: &Progress, took: Duration) {
         let Some(mut traced) = self.traced.take() else { return };
         let error = self.notes.error.get().copied();
-        traced.note_caller(known, error);
+        traced.note_caller(known, self.gateway.identities());
         let Traced { line, claimed_key } = *traced;
         let line = TraceLine {
             time: self.time.to_string(),

@@ -1,9 +1,10 @@
 //! Makes the line that `cairn admin trace` shows for a request. Runs only while somebody traces.
 
 use cairn_activity::{TraceLine, shown};
+use cairn_model::identity::{Identities, Identity, Source};
 use cairn_policy::Principal;
+use cairn_s3::RequestHead;
 use cairn_s3::auth::claimed_access_key;
-use cairn_s3::{RequestHead, S3ErrorCode};
 use http::HeaderMap;
 use http::request::Parts;
 
@@ -32,24 +33,33 @@ impl Traced {
         self.line.response_headers = shown::headers(headers);
     }
 
-    pub(super) fn note_caller(&mut self, known: Option<&KnownCaller>, error: Option<S3ErrorCode>) {
+    pub(super) fn note_caller(&mut self, known: Option<&KnownCaller>, identities: &Identities) {
         let line = &mut self.line;
         let namespace = known.and_then(|known| known.namespace.as_ref());
         line.namespace = namespace.map(|name| name.as_str().to_owned()).filter(|name| !name.is_empty());
         let Some(identity) = known.and_then(|known| known.caller.identity()) else {
-            // Only a key that exists gets as far as the comparison of signatures.
             let show =
-                if error == Some(S3ErrorCode::SignatureDoesNotMatch) { shown::path } else { shown::unknown_access_key };
+                |key: &str| if identities.has_found(key) { shown::path(key) } else { shown::unknown_access_key(key) };
             line.access_key = self.claimed_key.as_deref().map(show);
             return;
         };
         line.account = Some(identity.account_name().to_owned());
         line.access_key = identity.access_key().map(str::to_owned);
+        line.source_key = source_key(identity).map(str::to_owned);
         line.user = match identity.principal() {
             Principal::Session(session) if identity.principal().user_name().is_none() => {
                 session.arn().splitn(6, ':').last().map(str::to_owned)
             }
             other => other.user_name().map(str::to_owned),
         };
+    }
+}
+
+/// Returns the stored access key behind temporary credentials, if their token names one.
+fn source_key(identity: &Identity) -> Option<&str> {
+    let token = identity.token()?;
+    match token.assumed_by.as_ref().map_or(&token.source, |first| &first.source) {
+        Source::Key(key) => Some(&key.id),
+        Source::Role(_) | Source::Directory(_) | Source::OpenId(_) => None,
     }
 }

@@ -84,6 +84,8 @@ pub(crate) struct ConditionOverrides {
     pub(crate) inferred_from: Option<Arc<ObjectMeta>>,
     /// Whether the request is only imagined, so that its parameters are still open (see `access/forecast.rs`).
     pub(crate) is_forecast: bool,
+    /// Whether the imagined request is a plain one, without tags or other settings.
+    pub(crate) is_plain: bool,
 }
 
 /// Says where a request carries the values for a policy's conditions, such as new tags.

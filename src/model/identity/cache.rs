@@ -107,6 +107,12 @@ impl Identities {
         self.find_subject(&Subject::Key(id.to_owned())).await
     }
 
+    /// Returns whether a recent lookup has found this access key. Does not ask the catalog.
+    pub fn has_found(&self, id: &str) -> bool {
+        let is_stored = self.0.kept.read().contains_key(&Subject::Key(id.to_owned()));
+        is_stored || self.0.sessions.read().contains_key(id)
+    }
+
     async fn find_subject(&self, subject: &Subject) -> Result<Arc<Identity>, S3Error> {
         let now = self.0.context.clock.now();
         // Treat an entry older than `IDENTITY_STALE_MAX` as missing. If the entry is missing, the lookup gets the

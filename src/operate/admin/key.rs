@@ -97,6 +97,9 @@ pub struct KeyInfo {
     /// Whether the key is known to be unused. Without this field and `last_used`, the last use is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub never_used: bool,
+    /// Only in the answer that disables a key: the number of the owner's other keys that are active, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_active_keys: Option<u64>,
 }
 
 impl KeyInfo {
@@ -115,6 +118,7 @@ impl KeyInfo {
             expired: row.has_expired(now),
             last_used: row.last_used.map(|time| time.to_string()),
             never_used: history.was_never_used(row),
+            other_active_keys: None,
         }
     }
 }
@@ -206,12 +210,17 @@ impl Perform for SetKeyState {
             EnabledState::Disabled => AccessKeyState::Inactive,
         };
         let history = store.use_history().await?;
-        let row = transact!(store, {
+        let (row, keys) = transact!(store, {
             let row = AccessKeyRow { state, ..store.key(&self.access_key).await? };
             store.put_key(&self.access_key, row.clone()).await?;
-            row
+            let keys = store.keys_of(&row.user).await?;
+            (row, keys)
         });
-        Ok(KeyInfo::of(self.access_key, &row, history, store.now()))
+        let now = store.now();
+        let others = keys.iter().filter(|(id, _)| *id != self.access_key);
+        let active = others.filter(|(_, key)| key.state == AccessKeyState::Active && !key.has_expired(now)).count();
+        let other_active_keys = (state == AccessKeyState::Inactive && active > 0).then_some(active as u64);
+        Ok(KeyInfo { other_active_keys, ..KeyInfo::of(self.access_key, &row, history, now) })
     }
 }
 

@@ -95,7 +95,12 @@ async fn verify_signature(
         Right::Administrator => AdminRight::to_administer(operation),
     };
     let client: Client = *parts.extensions.get().expect("the admin port and the console name the client");
-    identity.require_admin_right(right, &AdminValues { caller: &identity, client, headers: &parts.headers, now })?;
+    let values = AdminValues { caller: &identity, client, headers: &parts.headers, now };
+    identity.require_admin_right(right, &values)?;
+    // The list of all keys contains the list of each owner.
+    if operation == "key/list-all" {
+        identity.require_admin_right(AdminRight::to_view("key/list"), &values)?;
+    }
     let (account, _) = identity.principal().account().expect("an administrator has an account");
     let key = identity.key().map(|key| format!("access key {}", key.id));
     let mut credential = key.or_else(|| identity.principal().arn()).unwrap_or_default();

@@ -93,6 +93,14 @@ impl AcceptedArns<'_> {
         Self { is_foreign: false, ..self }
     }
 
+    /// Cuts the ARNs of keys after their last slash.
+    pub(crate) fn of_folder(self) -> Self {
+        fn folder(arn: &str) -> &str {
+            arn.rfind('/').map_or(arn, |slash| &arn[..=slash])
+        }
+        Self { short: folder(self.short), full: self.full.map(folder), ..self }
+    }
+
     /// Returns whether `is_named` holds for any of the ARNs.
     pub(crate) fn any(self, is_named: impl Fn(&str) -> bool) -> bool {
         let accepts_short = !self.is_foreign || self.full.is_none();

@@ -129,6 +129,12 @@ pub trait RequestContext {
     fn is_open(&self, _key: &ConditionKey) -> bool {
         false
     }
+
+    /// Returns whether a call of IAM is about an existing user other than the caller. An ARN cannot tell: the user
+    /// `ops/bob` from MinIO has the same ARN as the user `bob` with the path `/ops/`.
+    fn is_about_other_user(&self) -> bool {
+        false
+    }
 }
 
 /// Says whether a decision has a client's connection to test.
@@ -178,6 +184,10 @@ impl RequestContext for CachedContext<'_> {
         self.question.context.is_open(key)
     }
 
+    fn is_about_other_user(&self) -> bool {
+        self.question.context.is_about_other_user()
+    }
+
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         if let Some(values) = self.cached.borrow().get(key) {
             return values.clone();
@@ -224,6 +234,17 @@ impl<'a> Keys<'a> {
     pub(crate) fn is_directory_name(&self, key: &ConditionKey) -> bool {
         let is_name = key.fact() == Fact::UserName || key.fact() == Fact::OfMinio && key.tag() == Some("ldap:username");
         is_name && matches!(self.principal, Principal::Session(session) if session.issuer == Issuer::Directory)
+    }
+
+    /// Returns whether `arn` ends with the caller's name, but belongs to another user of IAM. A session is no user of
+    /// IAM, so `user/alice` is a namesake of the LDAP user `alice`.
+    pub(crate) fn is_of_namesake(&self, arn: &str) -> bool {
+        let Some((_, resource)) = arn.strip_prefix("arn:aws:iam::").and_then(|rest| rest.split_once(':')) else {
+            return false;
+        };
+        let is_other = matches!(self.principal, Principal::Session(_)) || self.context.is_about_other_user();
+        let is_last = |name: &Value<'_>| resource.ends_with(&format!("/{}", name.text()));
+        is_other && resource.starts_with("user/") && self.user_name().as_slice().iter().any(is_last)
     }
 
     /// Returns whether MinIO gives `key` the empty text in a request without a value.

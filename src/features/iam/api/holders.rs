@@ -42,6 +42,7 @@ impl Call<'_> {
         };
         self.holder_id.get_or_insert_with(|| holder.row.id.clone());
         self.values.resource_tags.clone_from(&holder.row.tags);
+        self.values.is_about_other_user |= kind == User && self.caller.principal().user_name() != Some(&holder.name);
         if self.values.boundary.is_none() {
             self.values.boundary = self.boundary_arn(&holder).await?;
         }

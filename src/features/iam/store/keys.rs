@@ -149,15 +149,17 @@ impl Transaction {
         Ok(())
     }
 
-    /// Refuses a new secret, or a new expiry, that would work after the caller's own key has expired.
+    /// Refuses a new secret, a new expiry or the enabling of a key, if that key would outlast the caller's own.
     async fn keep_within_caller_end(&self, id: &str, row: &AccessKeyRow) -> Result<(), AdminError> {
         let Some(end) = self.caller_end.filter(|end| row.outlasts(*end)) else { return Ok(()) };
         let before = self.find_key(id).await?;
-        if before.is_some_and(|before| before.wrapped_secret == row.wrapped_secret && before.end() == row.end()) {
-            return Ok(());
-        }
+        let verb = match before.filter(|old| old.wrapped_secret == row.wrapped_secret && old.end() == row.end()) {
+            None => "make",
+            Some(old) if old.state == AccessKeyState::Inactive && row.state == AccessKeyState::Active => "enable",
+            Some(_) => return Ok(()),
+        };
         Err(AdminError::Denied(format!(
-            "your access key expires at {end}, so it can only make keys that expire by then"
+            "your access key expires at {end}, so it can only {verb} keys that expire by then"
         )))
     }
 

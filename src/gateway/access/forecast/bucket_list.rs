@@ -13,7 +13,7 @@ use cairn_s3::S3Error;
 use cairn_types::UnixMillis;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::{Forecast, is_possible};
+use super::Forecast;
 use crate::access::ruling::values_of_request;
 use crate::limits::{BUCKET_LOOKUPS_AT_ONCE, FOLDERS_TRIED_MAX, NAMED_BUCKETS_MAX, SEARCHED_BUCKETS_MAX};
 use crate::request::{Exchange, catalog_failed};
@@ -52,11 +52,18 @@ impl Forecast {
     /// Returns the buckets in which the caller may list, upload or read. These are buckets of the caller's account, and
     /// buckets of other accounts that a policy of the caller names.
     ///
+    /// This answer gives names away, so a "perhaps" is not enough: a plain request must be allowed.
+    ///
     /// # Errors
     /// The metadata does not answer.
+    pub async fn visible_buckets(mut self) -> Result<VisibleBuckets, S3Error> {
+        Arc::make_mut(&mut self.exchange.facts).overrides.is_plain = true;
+        self.search_buckets().await
+    }
+
     #[boxed]
-    pub async fn visible_buckets(&self) -> Result<VisibleBuckets, S3Error> {
-        let has_all = is_possible(self.decide(Action::ListAllMyBuckets, AccessedResource::OwnAccount));
+    async fn search_buckets(&self) -> Result<VisibleBuckets, S3Error> {
+        let has_all = self.decide(Action::ListAllMyBuckets, AccessedResource::OwnAccount).is_allowed();
         let (own, is_complete) = self.own_buckets().await?;
         let each = stream::iter(own).map(|listed| self.describe_own(listed));
         let mut buckets: Vec<_> = each.buffered(BUCKET_LOOKUPS_AT_ONCE).try_collect().await?;

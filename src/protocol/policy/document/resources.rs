@@ -10,7 +10,7 @@ use super::policy::{Attached, Language};
 use super::ram::RamResource;
 use super::statement::Effect;
 use crate::arn::{AcceptedArns, BucketRef, Extent, S3_ARN};
-use crate::condition_key::ConditionKey;
+use crate::condition_key::{ConditionKey, Fact};
 use crate::context::Keys;
 use crate::pattern::{Casing, Glob, Pattern, PatternToken, Syntax};
 
@@ -100,6 +100,13 @@ impl Resources {
             (Extent::Some, true) => pattern.expanded(keys).is_some_and(|it| Glob::of(&it).matches_some_with(arn)),
         };
         let is_named_by = |ArnPattern { pattern, names_many_buckets }: &ArnPattern| {
+            // `user/${aws:username}` means the caller, so it gives no right on another user of that name.
+            if gives_rights
+                && pattern.has_variable(&|key| key.fact() == Fact::UserName)
+                && keys.is_of_namesake(arns.short)
+            {
+                return false;
+            }
             // A pattern that takes rights away from many buckets, such as `arn:aws:s3:::*`, covers every namespace.
             let arns = if *names_many_buckets && !gives_rights { arns.in_any_namespace() } else { arns };
             arns.any(|arn| names(pattern, arn))

@@ -201,14 +201,18 @@ impl Statement {
         if is_sure { Applies::Yes(principal_match) } else { Applies::NeedsObject }
     }
 
-    /// A grant to anybody counts for "some key" only if it covers the whole prefix. Otherwise a stranger could guess a
-    /// secret public folder letter by letter.
+    /// Keeps a stranger from guessing a folder of a bucket's policy letter by letter. A grant to anybody counts for
+    /// "some key" only if it covers the whole prefix. Other grants, and `NotResource`, see only whole folders.
     fn arns_for<'r>(&self, request: &AccessRequest<'r>) -> AcceptedArns<'r> {
         let mut arns = request.arns;
-        if arns.extent == Extent::Some && self.effect == Effect::Allow && self.is_for_anybody() {
+        if arns.extent != Extent::Some || self.principals.is_none() {
+            return arns;
+        }
+        if self.effect == Effect::Allow && self.is_for_anybody() {
             arns.extent = Extent::Every;
         }
-        arns
+        let is_grant_of_some = self.effect == Effect::Allow && arns.extent == Extent::Some;
+        if is_grant_of_some || self.resources.is_negated { arns.of_folder() } else { arns }
     }
 
     /// Returns whether the statement names `*`, and neither a condition nor a variable asks who the caller is.
