@@ -120,6 +120,7 @@ def test_arrows_and_buttons_walk_through_a_folder_and_back_returns_to_the_list(s
 
 
 def middle_of_red_pdf(console):
+    console.click("Show PDF")
     box = console.card("Preview").locator("iframe").bounding_box()
     middle = (box["x"] + box["width"] / 2, box["y"] + 250)
     wait_until(lambda: is_red(console.page, *middle), "Chromium's viewer has drawn the red page", 30)
@@ -137,6 +138,26 @@ def test_a_pdf_shows_in_the_page_and_in_its_own_tab_whatever_its_type(store, s3,
     console.examine("object-pdf")
 
 
+def test_a_pdf_waits_for_a_click_and_its_link_asks_before_it_replaces_the_console(store, s3, bucket, visit):
+    console, asked = visit(store), []
+    page = console.page
+    page.on("dialog", lambda dialog: (asked.append(dialog.type), dialog.dismiss()))
+    s3.put_object(Bucket=bucket, Key="elsewhere", Body=b"text", ContentType="text/plain")
+    elsewhere = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "elsewhere"})
+    preview = show(console, s3, bucket, "asks.pdf", Body=red_pdf("app.alert('Hello')", elsewhere))
+    expect(preview).to_contain_text("Never type a secret key")
+    assert (page.locator("iframe").count(), asked) == (0, [])
+    console.examine("object-pdf-offer")
+    address, middle = page.url, middle_of_red_pdf(console)
+    wait_until(lambda: page.title() and asked, "the script has run in the viewer")
+    page.mouse.click(*middle)
+    wait_until(lambda: page.title() and len(asked) == 2, "the browser has asked")
+    assert (asked, page.url) == (["alert", "beforeunload"], address)
+    show(console, s3, bucket, "plain", Body=b"text")
+    page.reload()
+    assert len(asked) == 2
+
+
 def test_nothing_in_the_frame_of_a_pdf_runs_in_the_console_or_frames_it(store, s3, bucket, visit):
     console, said, asked = visit(store), [], []
     page = console.page
@@ -149,6 +170,7 @@ def test_nothing_in_the_frame_of_a_pdf_runs_in_the_console_or_frames_it(store, s
     assert asked == ["undefined,undefined,undefined"]
 
     def holds_only_the_viewer():
+        console.click("Show PDF")
         frame = page.locator("iframe")
         wait_until(lambda: frame.evaluate("(one) => one.contentDocument.URL != 'about:blank'"), "the frame has loaded")
         found = frame.evaluate("({contentDocument: inner}) => [inner.contentType, inner.scripts.length]")

@@ -27,7 +27,13 @@ const PICTURE_BYTES_MAX = 64 * 2 ** 20;
 const MEDIA_TAGS = { picture: "img", audio: "audio", video: "video" };
 /** The viewer's list of pages would take half of the frame. */
 const PDF_VIEW = "#navpanes=0&view=FitH";
+const PDF_CAUTION = "A PDF can ask questions and hold links of its own. Never type a secret key into it.";
 const TABS = /^text\/tab-separated-values|\.tsv(\.gz|\.bz2)?$/i;
+
+// A link in a framed PDF replaces the console's own tab, and could lead to a false sign-in.
+addEventListener("beforeunload", (event) => {
+  if (document.querySelector(".object-pdf")) event.preventDefault();
+});
 
 /**
  * @param {Place} place
@@ -108,7 +114,7 @@ function noPreview(text) {
 
 /**
  * The link forces the type, so the bytes go only to the browser's PDF viewer. That viewer refuses a frame with the
- * attribute `sandbox`.
+ * attribute `sandbox`, and runs the PDF's scripts at once. So the frame waits for a click.
  * @param {Place} place
  */
 async function pdf(place) {
@@ -116,11 +122,16 @@ async function pdf(place) {
   const action = h("a", { class: "button", href: url, target: "_blank", rel: "noopener" }, "Open PDF");
   if (!navigator.pdfViewerEnabled)
     return empty({ icon: "file", title: "PDF document", text: "This browser shows no PDF within a page.", action });
-  const caution = "A PDF can ask questions and hold links of its own. Never type a secret key into it.";
-  return [
-    h("iframe", { class: "object-pdf", title: `PDF ${nameOf(place.key)}`, src: url + PDF_VIEW }),
-    h("div", { class: "spread" }, h("p", { class: "hint" }, caution), action),
-  ];
+  const show = async () => {
+    // The first link may have expired while the page was open.
+    const src = (await link("object", { ...linked(place), pdf: true })).url + PDF_VIEW;
+    const frame = h("iframe", { class: "object-pdf", title: `PDF ${nameOf(place.key)}`, src });
+    offer.replaceWith(h("div", { class: "spread" }, h("p", { class: "hint" }, PDF_CAUTION), action), frame);
+    action.focus();
+  };
+  const actions = h("div", { class: "row" }, button("Show PDF", show, { kind: "primary" }), action);
+  const offer = empty({ icon: "file", title: "PDF document", text: PDF_CAUTION, action: actions });
+  return offer;
 }
 
 /**
