@@ -57,7 +57,7 @@ impl Serve for HeadObject {
         }
         let mut output = describe(bucket, read, &found).await?;
         let versioning = || bucket.view().versioning_of(&[&read.key]);
-        describe_for_console(exchange, found.named().version(), versioning, &mut output.head.headers);
+        describe_for_console(exchange, bucket.access(), &found, versioning, &mut output.head.headers);
         report_read(
             exchange,
             bucket.configuration(),

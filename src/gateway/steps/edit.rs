@@ -8,16 +8,20 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use cairn_catalog::rows::{ObjectLock, ObjectMeta, VersionKind, VersionRow, VersioningMode};
+use cairn_policy::{Acl, BucketAccess};
 use cairn_s3::address::KnownHost;
+use cairn_s3::encryption::RequestedEncryption;
 use cairn_s3::header::{UserMetadata, keep_client_key};
 use cairn_s3::limits::USER_METADATA_BYTES_MAX;
 use cairn_s3::lock::{LegalHold, RequestedLock};
 use cairn_s3::operation::{CopyMetadata, CopyObject};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::UnixMillis;
-use cairn_types::s3::StandardHeaders;
+use cairn_types::record::Record;
+use cairn_types::s3::{Grant, Group, Permission, StandardHeaders};
 use http::{HeaderMap, HeaderValue};
 
+use crate::access::{Admitted, is_private_replica};
 use crate::request::Exchange;
 
 type Entry = (String, Bytes);
@@ -55,6 +59,8 @@ impl ObjectEdit {
                  its retention and its legal hold.",
             ));
         }
+        // The console names the encryption only for the conditions of policies. The stored one also has its KMS context.
+        copy.settings.encryption = RequestedEncryption { method: None, bucket_key: None };
         if let CopyMetadata::Replace { headers, user_metadata } = &mut copy.metadata {
             *headers = self.merged_headers(headers, &stored.meta);
             *user_metadata = UserMetadata::from_pairs(self.merged_entries(user_metadata.pairs(), &stored.meta.user)?);
@@ -93,16 +99,18 @@ impl ObjectEdit {
     }
 }
 
-/// Tells the console what it must know before an edit of `stored`. Other callers of HeadObject get nothing.
+/// Tells the console what it must know before an edit or a copy of `found`. Other callers of HeadObject get nothing.
 pub(crate) fn describe_for_console(
     exchange: &Exchange,
-    stored: &VersionRow,
+    bucket: &BucketAccess,
+    found: &Admitted,
     versioning: impl FnOnce() -> VersioningMode,
     headers: &mut HeaderMap,
 ) {
     if !matches!(exchange.facts.parts.extensions.get(), Some(KnownHost::Console)) {
         return;
     }
+    let stored = found.named().version();
     let effect = match versioning() {
         VersioningMode::Enabled => "adds-version",
         _ if stored.null => "replaces",
@@ -115,6 +123,17 @@ pub(crate) fn describe_for_console(
     if stored.kind == VersionKind::Symlink {
         headers.insert("x-cairn-symlink", HeaderValue::from_static("true"));
     }
+    // The copy of a symlink holds the bytes of its target.
+    if stays_private(bucket, stored) || stays_private(bucket, found.version()) {
+        headers.insert("x-cairn-stays-private", HeaderValue::from_static("true"));
+    }
+}
+
+/// Returns whether a public ACL of OSS on the bucket leaves `version` closed. Such an ACL would open a plain copy.
+fn stays_private(bucket: &BucketAccess, version: &VersionRow) -> bool {
+    let Some(encoded) = version.meta.acl.clone() else { return is_private_replica(version) };
+    let public_read = Grant::to_group(Group::AllUsers, Permission::Read);
+    bucket.ownership.has_acls() && !Acl::decode(encoded).is_ok_and(|acl| acl.grants.contains(&public_read))
 }
 
 pub(crate) fn refusal(message: impl Into<String>) -> S3Error {

@@ -41,9 +41,10 @@ pub(crate) async fn edit(call: Called) -> Answer {
     let source = uri_encode(format!("{}/{}", target.bucket, target.key).as_bytes());
     headers.insert("x-amz-copy-source", source.try_into().expect("the source is percent-encoded"));
     headers.insert("x-amz-metadata-directive", HeaderValue::from_static("REPLACE"));
-    // As headers, the lock meets the same rights and conditions as that of any other write.
+    // As headers, the lock and the encryption meet the same rights and conditions as those of any other write.
     let stored = head_object(&call, &session, &target).await?;
     headers.extend(lock_headers(&stored, call.model().context().clock.wall()));
+    headers.extend(encryption_headers(&stored));
     copy.extensions_mut().insert(ObjectEdit { revision: asked.revision, names: asked.changes.into_keys().collect() });
     let response = call.visit.call(sign(&call, &session.signer(&call, "s3"), copy)?).await;
     Ok(disarm(response, "edit", Intent::Save))
@@ -65,6 +66,14 @@ fn changed_headers(changes: &BTreeMap<String, Option<String>>) -> Result<HeaderM
     Ok(headers)
 }
 
+/// Returns the headers that name the encryption of `stored`. The HEAD of a symlink describes only its target.
+fn encryption_headers(stored: &HeaderMap) -> HeaderMap {
+    if stored.contains_key("x-cairn-symlink") {
+        return HeaderMap::new();
+    }
+    headers_named(stored, &["x-amz-server-side-encryption", "x-amz-server-side-encryption-aws-kms-key-id"])
+}
+
 /// Returns the headers that set the lock of `stored` again. S3 refuses a retention that has ended.
 fn lock_headers(stored: &HeaderMap, now: UnixMillis) -> HeaderMap {
     let until = stored.get(RETAIN_UNTIL).and_then(|value| parse_iso_date(value.to_str().ok()?));
@@ -75,5 +84,9 @@ fn lock_headers(stored: &HeaderMap, now: UnixMillis) -> HeaderMap {
     if stored.get(LEGAL_HOLD).is_some_and(|hold| hold == "ON") {
         names.push(LEGAL_HOLD);
     }
-    names.into_iter().filter_map(|name| Some((HeaderName::from_static(name), stored.get(name)?.clone()))).collect()
+    headers_named(stored, &names)
+}
+
+fn headers_named(stored: &HeaderMap, names: &[&'static str]) -> HeaderMap {
+    names.iter().filter_map(|&name| Some((HeaderName::from_static(name), stored.get(name)?.clone()))).collect()
 }

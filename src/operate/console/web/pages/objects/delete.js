@@ -11,12 +11,15 @@ import { check } from "../../ui/form.js";
 import { messageOf, notice, toast } from "../../ui/notice.js";
 import { Batch } from "./batch.js";
 import { nameOf } from "./keys.js";
+import { readPage } from "./listing.js";
 import { removeEntry, removePage } from "./removal.js";
-import { entryList } from "./selection.js";
+import { entryList, Selection, wholeFolders } from "./selection.js";
 
 /** @typedef {import("./listing.js").Entry} Entry */
 
 const KEYS_PER_REQUEST = 500;
+/** The question counts the objects in folders with at most this many requests. */
+const COUNTED_PAGES_MAX = 20;
 /** @type {Record<string, string>} by the state of the bucket's versioning */
 const FINALITY = {
   "": "This cannot be undone, because the bucket's versioning is off.",
@@ -92,6 +95,7 @@ async function ask(bucket, entries) {
   const isConfirmed = await confirmDialog(
     { ...question, action },
     !isBucket && entryList(entries),
+    folder && entries.length > 1 && extent(new Selection({ bucket, prefix: "" }, entries)),
     // With the focus on the check box, a second Enter would confirm.
     h(
       "div",
@@ -102,6 +106,37 @@ async function ask(bucket, entries) {
     folder && h("div", {}, ifAllowed({ action: "s3:DeleteObjectVersion", bucket, prefix: folder.key }, choice)),
   );
   return isConfirmed && { withVersions };
+}
+
+/**
+ * Says that the selection has folders, and then how many objects they hold. A search has shown only some of them.
+ * @param {Selection} selection
+ */
+function extent(selection) {
+  const start = `This includes ${wholeFolders(selection.folders.length)}`;
+  const words = h("p", { "aria-live": "polite" }, `${start}.`);
+  countInFolders(selection).then(
+    (objects) => fill(words, `${start}: ${objects}.`),
+    () => {},
+  );
+  return words;
+}
+
+/** @param {Selection} selection */
+async function countInFolders({ bucket, folders }) {
+  let objects = 0;
+  let pages = 0;
+  for (const { key } of folders) {
+    /** @type {import("./listing.js").Cursor | null} */
+    let cursor = {};
+    while (cursor) {
+      if (pages++ === COUNTED_PAGES_MAX) return `at least ${count(objects, "object")}`;
+      const page = await readPage({ bucket, prefix: key, withVersions: false }, cursor);
+      objects += page.entries.length;
+      cursor = page.next;
+    }
+  }
+  return count(objects, "current object");
 }
 
 /**

@@ -92,6 +92,9 @@ function effects(head) {
     "Content, tags, ACL, class and encryption stay.",
     "As after any write, the object's age for lifecycle rules begins anew, and the bucket's defaults for encryption " +
       "and retention apply if the object has none.",
+    /-\d+"?$/.test(head.etag ?? "") &&
+      "If the bytes are stored anew, the object's parts become one. It keeps its ETag, which a client then cannot " +
+        "compute from the size of a part.",
     head["x-amz-checksum-type"] === "COMPOSITE" &&
       "If the bytes are stored anew, a checksum of the whole object replaces that of its parts.",
     head["x-amz-restore"] && "The object leaves the archive until its class moves it there again.",

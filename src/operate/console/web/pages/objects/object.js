@@ -1,7 +1,7 @@
 // The page of one object, or of one of its versions.
 
 import { isError } from "../../api/http.js";
-import { ifAllowed, may, visibleBuckets } from "../../api/rights.js";
+import { ifAllowed } from "../../api/rights.js";
 import { fill, h } from "../../lib/dom.js";
 import { go, href } from "../../lib/route.js";
 import { button } from "../../ui/button.js";
@@ -17,6 +17,7 @@ import { readPage } from "./listing.js";
 import { lockCard } from "./lock.js";
 import { incompleteAddress } from "./objects.js";
 import { previewCard } from "./preview.js";
+import { showToWriters } from "./selection-actions.js";
 import { readHead } from "./stored.js";
 import { tagsCard } from "./tags.js";
 import { makeCurrent, transferObject } from "./transfer-dialogs.js";
@@ -25,9 +26,6 @@ import { walkButtons } from "./walk.js";
 
 /** @typedef {import("./stored.js").Place} Place */
 /** @typedef {import("./listing.js").Entry} Entry */
-
-/** With more buckets, the page offers Copy without asking for each. */
-const TRIED_BUCKETS_MAX = 50;
 
 /** @param {URLSearchParams} query */
 export function objectPage(query) {
@@ -143,8 +141,7 @@ function readerActions(place, etag) {
   const { bucket, key } = place;
   const write = { action: "s3:PutObject", bucket };
   const copier = button("Copy", () => transferObject("Copy", place, etag), { icon: "copy" });
-  copier.hidden = true;
-  mayWriteSomewhere(bucket).then((isAllowed) => Object.assign(copier, { hidden: !isAllowed }));
+  showToWriters(bucket, copier);
   return [
     button("Download", () => download(place), { kind: "primary", icon: "download" }),
     button("Share", async () => (await import("./share.js")).share(place, etag), { icon: "link" }),
@@ -162,15 +159,6 @@ function readerActions(place, etag) {
         ),
     copier,
   ];
-}
-
-/** @param {string} likely the bucket to try first */
-async function mayWriteSomewhere(likely) {
-  const mayWrite = (/** @type {string} */ bucket) => may({ action: "s3:PutObject", bucket, prefix: "" });
-  if (await mayWrite(likely)) return true;
-  const buckets = await visibleBuckets().catch(() => null);
-  if (!buckets || buckets.length > TRIED_BUCKETS_MAX) return true;
-  return (await Promise.all(buckets.map(({ name }) => mayWrite(name)))).includes(true);
 }
 
 /**

@@ -17,6 +17,7 @@ import { bucketHead } from "../bucket-head.js";
 import { folderList, showInUrl } from "./folder-list.js";
 import { checkKey, folderOf, parentOf, trailTo, typedFolder } from "./keys.js";
 import { orderOf } from "./scan.js";
+import { showToWriters } from "./selection-actions.js";
 import { visitOf } from "./visits.js";
 
 /** @typedef {{bucket: string, prefix: string}} Folder */
@@ -112,7 +113,12 @@ function finder(address) {
   const sender = h("button", { class: "button", "aria-label": "Search" }, icon("search"));
   const form = h("form", { role: "search", onsubmit: search }, field, sender);
   // Nearly everybody may search, so the field shows before the answer.
-  may({ action: "s3:ListBucket", bucket, prefix }).then((isAllowed) => isAllowed || form.remove());
+  const jumper = button("Go to key", () => goToKey(address));
+  const mayRead = may({ action: "s3:GetObject", bucket, prefix: "" });
+  may({ action: "s3:ListBucket", bucket, prefix }).then(async (mayList) => {
+    if (!mayList) form.remove();
+    if (!mayList && !(await mayRead)) jumper.remove();
+  });
   // On a phone, the rarer controls wait behind this button.
   const more = button("More", () => {
     more.ariaExpanded = String(more.ariaExpanded !== "true");
@@ -124,7 +130,7 @@ function finder(address) {
     { class: "row finder" },
     form,
     more,
-    button("Go to key", () => goToKey(address)),
+    jumper,
     versions ? versionBox : ifAllowed({ action: "s3:ListBucketVersions", bucket, prefix }, versionBox),
   );
 }
@@ -212,10 +218,11 @@ function folderActions({ bucket, prefix, versions }) {
   const creator = button("New folder", () => newFolder(folder), { kind, icon: "plus" });
   const renamer = button("Rename folder", () => transfer("Rename"), { kind, icon: "edit" });
   const copier = button("Copy folder", () => transfer("Copy"), { kind, icon: "copy" });
+  if (prefix) showToWriters(bucket, copier);
   return [
     ifAllowed(put, creator),
     ifAllowed(get, button("Download ZIP", download, { kind, icon: "download" })),
-    prefix && [ifAllowed([get, erase, putAnywhere], renamer), ifAllowed([get, putAnywhere], copier)],
+    prefix && [ifAllowed([get, erase, putAnywhere], renamer), ifAllowed(get, copier)],
     prefix && ifAllowed(policy, button("Public access", publish, { kind, icon: "globe" })),
     ifAllowed(
       erase,

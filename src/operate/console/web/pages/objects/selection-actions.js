@@ -29,10 +29,7 @@ export function selectionActions({ bucket, folder, chosen, onChanged }) {
   const remover = ifAllowed(removal, button("Delete selected", remove, { kind: "quiet danger", icon: "trash" }));
   const copier = button("Copy", () => transfer("Copy"), { kind, icon: "copy" });
   const mover = button("Move", () => transfer("Move"), { kind, icon: "move" });
-  copier.hidden = mover.hidden = true;
-  mayWriteSomewhere(bucket).then((isAllowed) => {
-    copier.hidden = mover.hidden = !isAllowed;
-  });
+  showToWriters(bucket, copier, mover);
   const buttons = [
     ifAllowed(read, button("Download", download, { kind, icon: "download" })),
     ifAllowed(read, copier),
@@ -44,8 +41,18 @@ export function selectionActions({ bucket, folder, chosen, onChanged }) {
   return Object.assign(h("div", { class: "row selection-actions" }, buttons), { deleteChosen });
 }
 
-/** @param {string} likely the bucket to try first */
-export async function mayWriteSomewhere(likely) {
+/**
+ * Hides the controls until the visitor is known to have a place for a copy.
+ * @param {string} likely the bucket to try first
+ * @param {HTMLElement[]} controls
+ */
+export async function showToWriters(likely, ...controls) {
+  for (const control of controls) control.hidden = true;
+  if (await mayWriteSomewhere(likely)) for (const control of controls) control.hidden = false;
+}
+
+/** @param {string} likely */
+async function mayWriteSomewhere(likely) {
   const mayWrite = (/** @type {string} */ bucket) => may({ action: "s3:PutObject", bucket, prefix: "" });
   if (await mayWrite(likely)) return true;
   const buckets = await visibleBuckets().catch(() => null);

@@ -92,12 +92,23 @@ export class Selection {
   }
 }
 
-/** @param {Entry[]} entries */
+/**
+ * Names the first entries. Folders come first, because each can hold any number of objects.
+ * @param {Entry[]} entries
+ */
 export function entryList(entries) {
-  const named = entries.slice(0, NAMED_ENTRIES_MAX).map(({ key, kind, isOld }) => {
+  const folders = entries.filter(({ kind }) => kind === "folder");
+  const ordered = [...folders, ...entries.filter(({ kind }) => kind !== "folder")];
+  const named = ordered.slice(0, NAMED_ENTRIES_MAX).map(({ key, kind, isOld }) => {
     const remark = kind === "folder" ? " and everything in it" : isOld && ", an old version";
     return h("li", {}, h("strong", { class: "name" }, key), remark);
   });
   const unnamed = entries.length - named.length;
-  return h("ul", {}, named, unnamed > 0 && h("li", {}, `${count(unnamed)} more`));
+  const among = folders.length > named.length && `, including ${wholeFolders(folders.length - named.length)}`;
+  return h("ul", {}, named, unnamed > 0 && h("li", {}, `${count(unnamed)} more`, among));
+}
+
+/** @param {number} folders */
+export function wholeFolders(folders) {
+  return count(folders, "folder and everything in it", "folders and everything in them");
 }

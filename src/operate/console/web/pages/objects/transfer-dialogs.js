@@ -11,10 +11,12 @@ import { copyObject, isSameBucket, KeyTaken, keepsVersions, moveObject } from ".
 
 /** @typedef {import("../../ui/form.js").Values} Values */
 
-const KEPT = "Metadata, tags and class are kept. So is the encryption, unless the bucket has a stronger default.";
-const MOVED = `${KEPT} Old versions keep the old key. An object's own ACL can be lost.`;
+const KEPT =
+  "Metadata, tags, class and a private ACL are kept. So is the encryption with its key, unless the bucket's default " +
+  "is stronger, or is as strong in another bucket. The policy of the new place applies.";
+const MOVED = `${KEPT} Old versions keep the old key. Grants to others can be lost.`;
 export const WAYS = {
-  Copy: { run: copyObject, doing: "Copying", done: "Copied", hint: `${KEPT} ACLs and locks are not copied.` },
+  Copy: { run: copyObject, doing: "Copying", done: "Copied", hint: `${KEPT} Grants and locks are not copied.` },
   Move: { run: moveObject, doing: "Moving", done: "Moved", hint: MOVED },
   Rename: { run: moveObject, doing: "Renaming", done: "Renamed", hint: MOVED },
 };
@@ -35,6 +37,9 @@ export async function transferObject(verb, from, etag) {
     if (isSameBucket(to.bucket, from.bucket) && to.key === from.key) {
       throw new Error("The new key is the same as the old one.");
     }
+    const { confirmExposure } = await import("./transfer-exposure.js");
+    const paths = [{ from: from.key, to: to.key, isFolder: false }];
+    await confirmExposure({ verb, source: from.bucket, target: to.bucket, paths });
     const outcome = await run({ from, to, etag, onProgress, mayReplace: false }).catch(async (error) => {
       if (!(error instanceof KeyTaken && (await askToReplace(to.key)))) throw error;
       return run({ from, to, etag, onProgress, mayReplace: true });

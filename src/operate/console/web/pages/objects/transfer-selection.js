@@ -13,9 +13,17 @@ import { removeEntry } from "./removal.js";
 import { Selection } from "./selection.js";
 import { isSameBucket, KeyTaken } from "./transfer.js";
 import { ORIGINALS_STAY, originalsStayNotice, WAYS } from "./transfer-dialogs.js";
+import { confirmExposure } from "./transfer-exposure.js";
 
 /** @typedef {{bucket: string, prefix: string}} Folder */
-/** @typedef {{verb: keyof typeof WAYS, selection: Selection, target: Folder, mayReplace: boolean}} Plan */
+/**
+ * @typedef {object} Plan
+ * @property {keyof typeof WAYS} verb
+ * @property {Selection} selection
+ * @property {Folder} target
+ * @property {boolean} mayReplace
+ * @property {() => Promise<void>} [finish] runs once every object has arrived
+ */
 
 const ONE_BY_ONE = "This tab works through the objects one by one. Keep it open until the end.";
 const INSIDE = "The new place is inside the old folder.";
@@ -65,10 +73,16 @@ export async function transferFolder(verb, from) {
 async function ask({ verb, selection, title }, fields) {
   /** @type {Plan} */
   const plan = { verb, selection, target: { bucket: selection.bucket, prefix: "" }, mayReplace: false };
-  const action = (/** @type {import("../../ui/form.js").Values} */ values) => {
+  const action = async (/** @type {import("../../ui/form.js").Values} */ values) => {
     plan.target = { bucket: values.bucket?.trim() ?? selection.bucket, prefix: typedFolder(values.prefix) };
     plan.mayReplace = "replace" in values;
     checkTarget(plan);
+    const paths = selection.entries.map((entry) => ({
+      from: entry.key,
+      to: plan.target.prefix + selection.pathOf(entry),
+      isFolder: entry.kind === "folder",
+    }));
+    plan.finish = await confirmExposure({ verb, source: selection.bucket, target: plan.target.bucket, paths });
   };
   const isConfirmed = await formDialog(
     { title, submit: verb, action },
@@ -94,10 +108,10 @@ function checkTarget({ selection, target }) {
  * Resolves to whether everything was done.
  * @param {Plan} plan
  */
-function carryOut({ verb, selection, target, mayReplace }) {
+async function carryOut({ verb, selection, target, mayReplace, finish }) {
   const { run, doing, done } = WAYS[verb];
   const { bucket } = selection;
-  return new Batch(done).run(doing, (batch) =>
+  const isComplete = await new Batch(done).run(doing, (batch) =>
     selection.each(batch, async (entry) => {
       const { key, versionId, etag, size, isOld } = entry;
       const to = { bucket: target.bucket, key: target.prefix + selection.pathOf(entry) };
@@ -126,4 +140,6 @@ function carryOut({ verb, selection, target, mayReplace }) {
       }
     }),
   );
+  if (isComplete) await finish?.();
+  return isComplete;
 }

@@ -1,4 +1,4 @@
-// Copies or moves one object on the server, with its metadata, tags, class and encryption.
+// Copies or moves one object on the server, with its metadata, tags, class and encryption. A private ACL stays.
 
 import { ApiError, isError } from "../../api/http.js";
 import { may } from "../../api/rights.js";
@@ -30,6 +30,8 @@ const PART_BYTES_MIN = 256 * 2 ** 20;
 const RENAME_SECONDS_MAX = 900;
 /** A copy takes these from its request, never from its source. */
 const SETTINGS = /^x-amz-(storage-class|website-redirect-location)/;
+/** The object has an ACL that keeps it closed in a bucket with a public ACL of OSS. */
+const STAYS_PRIVATE = "x-cairn-stays-private";
 const ENCRYPTION = "x-amz-server-side-encryption";
 /** From the weakest to the strongest. */
 const ALGORITHMS = ["AES256", "aws:kms", "aws:kms:dsse"];
@@ -139,6 +141,7 @@ async function copyAndDelete(transfer, head) {
 /**
  * @param {Transfer} transfer
  * @param {Head} head
+ * @returns {Promise<void>}
  */
 async function copy(transfer, head) {
   if (hasChanged(transfer.etag, head)) throw new Error(CHANGED);
@@ -147,6 +150,10 @@ async function copy(transfer, head) {
     const headers = { ...sourceOf(transfer, head), ...(await settingsOf(transfer, head)), ...guard(transfer) };
     requireETag(await s3("PUT", transfer.to, { headers }));
   } catch (error) {
+    // In a bucket without ACLs, no ACL can open the copy.
+    if (head[STAYS_PRIVATE] && isError(error, "AccessControlListNotSupported")) {
+      return copy(transfer, { ...head, [STAYS_PRIVATE]: undefined });
+    }
     throw isError(error, "PreconditionFailed") ? await failedCondition({ ...transfer, etag: head.etag }) : error;
   }
 }
@@ -228,21 +235,31 @@ function sourceOf({ from: { bucket, key, versionId } }, { etag }) {
  * @param {Head} head
  */
 async function settingsOf(transfer, head) {
-  const keepsEncryption = head[ENCRYPTION] && !(await hasStrongerDefault(transfer, head[ENCRYPTION]));
-  return Object.fromEntries(
-    Object.entries(head).filter(([name]) => SETTINGS.test(name) || (keepsEncryption && name.startsWith(ENCRYPTION))),
-  );
+  const keepsEncryption = head[ENCRYPTION] && !(await takesDefault(transfer, head));
+  const isKept = (/** @type {string} */ name) =>
+    SETTINGS.test(name) || (keepsEncryption && name.startsWith(ENCRYPTION));
+  return {
+    // A HEAD leaves this class out, and the bucket's default can be another.
+    "x-amz-storage-class": "STANDARD",
+    "x-amz-acl": head[STAYS_PRIVATE] ? "private" : null,
+    ...Object.fromEntries(Object.entries(head).filter(([name]) => isKept(name))),
+  };
 }
 
 /**
+ * Returns whether the copy of an encrypted object gets the bucket's default: a stronger one, or in another bucket an
+ * equally strong one with another key. Otherwise the copy would depend on the key of the bucket that it has left.
  * @param {Transfer} transfer
- * @param {string} algorithm that of the source
+ * @param {Head} head
  */
-async function hasStrongerDefault({ from, to }, algorithm) {
+async function takesDefault({ from, to }, head) {
   try {
     const rules = await s3Xml("GET", { bucket: to.bucket, encryption: "" });
-    const usual = text(rules, "Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm");
-    return ALGORITHMS.indexOf(usual) > ALGORITHMS.indexOf(algorithm);
+    const usual = (/** @type {string} */ name) => text(rules, `Rule/ApplyServerSideEncryptionByDefault/${name}`);
+    const gain = ALGORITHMS.indexOf(usual("SSEAlgorithm")) - ALGORITHMS.indexOf(head[ENCRYPTION] ?? "");
+    const ownKey = head[`${ENCRYPTION}-aws-kms-key-id`];
+    if (gain !== 0 || !ownKey || isSameBucket(from.bucket, to.bucket)) return gain > 0;
+    return ownKey !== usual("KMSMasterKeyID");
   } catch (error) {
     if (isError(error, 404)) return false;
     if (!(error instanceof ApiError && error.status === 403)) throw error;
