@@ -68,6 +68,19 @@ def test_the_recipe_of_the_manual_lets_a_member_sign_in(server, slapd, authority
 
 
 @pytest.mark.slow
+def test_a_session_does_not_reach_the_iam_user_of_the_same_name(server, slapd):
+    tenant = connect(server, slapd, slapd.url, "--plain")
+    own = allow("iam:*", tenant.arn("user/${aws:username}"))
+    tenant.policy("own-keys", own, allow("iam:ListAccessKeys", tenant.arn("user/alice")))
+    admin_cli(server).call("ldap", "attach", "own-keys", "--dn", slapd.editors)
+    namesake = tenant.user("alice", allow("*"))
+    iam = sign_in(server).client(server, "iam")
+    assert code_of(iam.create_access_key, UserName="alice") == "AccessDenied"
+    assert code_of(iam.delete_access_key, UserName="alice", AccessKeyId=namesake.access_key) == "AccessDenied"
+    assert len(iam.list_access_keys(UserName="alice")["AccessKeyMetadata"]) == 1
+
+
+@pytest.mark.slow
 def test_a_user_who_leaves_a_group_or_the_directory_loses_those_rights(server, slapd, authority):
     tenant = connect(server, slapd, slapd.url, "--authority", authority.pem, "--recheck", "1s")
     home = tenant.policy("home", allow("s3:PutObject", f"arn:aws:s3:::{tenant.bucket}/${{aws:username}}"))

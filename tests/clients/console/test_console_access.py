@@ -271,6 +271,8 @@ def test_a_user_who_may_list_nothing_replaces_the_key_of_the_sign_in(visit, tena
     tenant.user("joann")
     tenant.iam.update_user(UserName="ann", NewPath="/team/")
     assert code_of(old.client(tenant.store, "iam").create_access_key, UserName="joann") == "AccessDenied"
+    disabling = policy(allow("iam:UpdateAccessKey", tenant.arn("user/team/ann")))
+    tenant.iam.put_user_policy(UserName="ann", PolicyName="disable", PolicyDocument=disabling)
     console = visit(tenant.store, "access-users", who=old)
     console.sees(re.compile("iam:ListUsers.*ask an administrator.*Request id"))
     show(console, "access?account=root")

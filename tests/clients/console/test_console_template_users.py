@@ -105,7 +105,7 @@ def test_a_writer_can_do_the_tasks_on_objects_but_destroy_no_version(template, t
     assert Visitor(console.field("Link").input_value()).send("GET", "").data == b"a,b\n1,2\n"
 
 
-def test_an_uploader_gets_a_place_to_drop_files_and_replaces_the_own_key(tenant, visit):
+def test_an_uploader_gets_a_place_to_drop_files_and_no_right_on_keys(tenant, visit):
     keys = user_of("Only upload to one bucket", tenant, visit)
     console = visit(tenant.store, "nowhere", who=keys)
     walk(console)
@@ -113,10 +113,7 @@ def test_an_uploader_gets_a_place_to_drop_files_and_replaces_the_own_key(tenant,
     console.sees("You may upload, but not list objects")
     expect(console.button("Search")).to_have_count(0)
     console.examine("objects-upload-only")
-    iam = keys.client(tenant.store, "iam")
-    made = iam.create_access_key()["AccessKey"]["AccessKeyId"]
-    assert iam.get_access_key_last_used(AccessKeyId=made)["UserName"] == "ann"
-    iam.delete_access_key(AccessKeyId=made)
+    assert code_of(keys.client(tenant.store, "iam").create_access_key) == "AccessDenied"
 
 
 def test_a_manager_is_offered_the_settings(tenant, visit):
@@ -128,6 +125,12 @@ def test_a_manager_is_offered_the_settings(tenant, visit):
     s3 = keys.client(tenant.store)
     s3.put_bucket_lifecycle_configuration(Bucket=tenant.bucket, LifecycleConfiguration={"Rules": [rule]})
     assert code_of(s3.create_bucket, Bucket=random_name("other")) == "AccessDenied"
+    iam = keys.client(tenant.store, "iam")
+    made = iam.create_access_key()["AccessKey"]["AccessKeyId"]
+    assert iam.get_access_key_last_used(AccessKeyId=made)["UserName"] == "ann"
+    admin_cli(tenant.store).call("key", "disable", made)
+    assert code_of(iam.update_access_key, AccessKeyId=made, Status="Active") == "AccessDenied"
+    iam.delete_access_key(AccessKeyId=made)
 
 
 def test_a_viewer_sees_all_buckets_and_is_offered_no_change(own_server, visit):

@@ -46,13 +46,8 @@ const WRITE = [
   "s3:DeleteObjectVersionTagging",
   "s3:RestoreObject",
 ];
-const KEYS = [
-  "iam:ListAccessKeys",
-  "iam:CreateAccessKey",
-  "iam:UpdateAccessKey",
-  "iam:DeleteAccessKey",
-  "iam:GetAccessKeyLastUsed",
-];
+/** Without iam:UpdateAccessKey, a user cannot enable a key that an administrator has disabled. */
+const KEYS = ["iam:ListAccessKeys", "iam:CreateAccessKey", "iam:DeleteAccessKey", "iam:GetAccessKeyLastUsed"];
 const READER = { listing: LIST, ofObjects: READ, hint: "Lists, downloads and shares." };
 const WRITER = {
   listing: [...LIST, "s3:ListBucketMultipartUploads"],
@@ -72,15 +67,15 @@ export const POLICY_TEMPLATES = {
   }),
   "read-folder": withOwnKeys(ofFolder("Read one prefix", READER)),
   "write-folder": withOwnKeys(ofFolder("Read and write one prefix", WRITER)),
-  upload: withOwnKeys({
+  upload: {
     title: "Only upload to one bucket",
-    hint: "Cannot list, download or delete, but can replace an object.",
+    hint: "Cannot list, download, delete or make access keys, but can replace an object.",
     asks: ["bucket"],
     statements: ({ bucket }) => [
       allow("Bucket", LOCATE, bucketArn(bucket)),
       ...onObjects(UPLOAD, `${bucketArn(bucket)}/*`),
     ],
-  }),
+  },
   "own-keys": withOwnKeys({ title: "Manage own access keys", asks: [], statements: () => [] }),
 };
 
@@ -183,11 +178,13 @@ function fieldsOf(identities) {
 function withOwnKeys(template) {
   return {
     ...template,
-    hint: template.hint && `${template.hint} Users also manage their own access keys.`,
+    hint: template.hint && `${template.hint} Users also make and delete their own access keys.`,
     async statements(values, identities) {
       const own = await template.statements(values, identities);
       const users = `arn:aws:iam::${await identities.accountId()}:user`;
-      return [...own, allow("OwnKeys", KEYS, [`${users}/\${aws:username}`, `${users}/*/\${aws:username}`])];
+      const keys = allow("OwnKeys", KEYS, [`${users}/\${aws:username}`, `${users}/*/\${aws:username}`]);
+      // A session from LDAP or OpenID also has a name, but no keys.
+      return [...own, { ...keys, Condition: { StringEquals: { "aws:PrincipalType": "User" } } }];
     },
   };
 }

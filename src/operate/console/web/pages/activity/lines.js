@@ -11,6 +11,7 @@ import { table } from "../../ui/table.js";
 /**
  * @typedef {Record<"time" | "gateway" | "request_id" | "client" | "operation" | "method" | "path" | "query", string>
  *   & Record<"account" | "user" | "access_key" | "namespace" | "bucket" | "key" | "error_code", string | null>
+ *   & {source_key: string | null}
  *   & Record<"status" | "received_bytes" | "sent_bytes" | "last_byte_us", number>
  *   & Record<"request_headers" | "response_headers", Record<string, string>>
  *   & {complete: boolean, first_byte_us: number | null}} Line
@@ -46,6 +47,7 @@ function showDetails(line) {
     line.bucket !== null && ["Bucket and key", h("span", { class: "name" }, targetOf(line))],
     ["Caller", h("span", { class: "name" }, callerOf(line))],
     line.access_key !== null && ["Access key", line.access_key],
+    line.source_key !== null && ["Issued for key", line.source_key],
     ["Client", line.client],
     ["Gateway", line.gateway],
     ["Arrived", exactTime(line.time)],
