@@ -24,11 +24,13 @@ mod json;
 mod limits;
 mod links;
 mod manual;
+mod places;
 mod reach;
 mod rights;
 mod routes;
 mod session;
 mod sign_in;
+mod stranger;
 mod target;
 mod zip;
 

@@ -43,6 +43,7 @@ fn router() -> Router {
         .route("/api/effects/lifecycle", post(effects::lifecycle::preview))
         .route("/api/effects/public", get(effects::public::try_anonymously))
         .route("/api/effects/website", get(effects::website::show))
+        .route("/api/effects/website-dialect", get(effects::website::dialect))
         .route("/api/iam", post(forward::to_iam))
         .route("/api/admin/{*operation}", any(forward::to_admin))
         .route("/api/edit", post(edit::edit))

@@ -1,52 +1,45 @@
-//! Sends a request without a signature, and tells the page how it was answered. The page cannot ask the S3 port itself,
-//! because that has another origin.
+//! Tells the cards of a bucket what a stranger gets from it.
 
-use bytes::Bytes;
-use http::header::{RANGE, REFERER};
-use http::{HeaderValue, Method, Request, StatusCode};
-use serde_json::json;
+use cairn_model::buckets::QualifiedName;
+use cairn_policy::Action;
+use http::{HeaderValue, StatusCode};
 
-use crate::forward::{request, require_success};
-use crate::json::{Answer, Failure, answer};
+use super::{full_name, require};
+use crate::json::{Answer, Failure};
 use crate::routes::{Call, Called};
 use crate::session::Session;
+use crate::stranger::try_reading;
 use crate::target::Target;
 
-/// Reads the first byte of `key`, or else lists `prefix`, as a stranger at the visitor's address who comes from the page
-/// `referer`.
+/// The settings whose cards show a trial, each with the right to read it.
+const SETTINGS: [(&str, Action); 4] = [
+    ("policyStatus", Action::GetBucketPolicyStatus),
+    ("policy", Action::GetBucketPolicy),
+    ("website", Action::GetBucketWebsite),
+    // Only OSS has the parameter `referer`. The decision needs no more than the bucket.
+    ("website", Action::GetBucketReferer),
+];
+
+/// Reads the first byte of `key`, or else lists `prefix`, as a stranger who comes from the page `referer`.
 pub(crate) async fn try_anonymously(call: Called) -> Answer {
     let session = Session::by_proof(&call).await?;
     let mut target = Target::parse(call.query())?;
-    let referer = target.take("referer");
+    let referer = target.take("referer").map(HeaderValue::try_from).transpose();
+    let referer = referer.map_err(|_| Failure::invalid("An address is one line of text."))?;
     let prefix = target.take("prefix").unwrap_or_default();
-    let namespace = session.identity.namespace();
-    if !target.bucket.contains(':') && !namespace.as_str().is_empty() {
-        target.bucket = format!("{}:{}", namespace.as_str(), target.bucket);
-    }
+    target.bucket = full_name(&require_some_setting(&call, &session, &target.bucket).await?);
     let listing = [("prefix".to_owned(), prefix), ("max-keys".to_owned(), "1".to_owned())];
     target.parameters = if target.key.is_empty() { listing.into() } else { Vec::new() };
-
-    let mut request = strangers_request(&call, &target.uri())?;
-    if !target.key.is_empty() {
-        request.headers_mut().insert(RANGE, HeaderValue::from_static("bytes=0-0"));
-    }
-    if let Some(referer) = referer {
-        let value = HeaderValue::try_from(referer).map_err(|_| Failure::invalid("An address is one line of text."))?;
-        request.headers_mut().insert(REFERER, value);
-    }
-    let refusal = match require_success(call.visit.call(request).await).await {
-        Ok(_) => None,
-        // An empty object has no first byte.
-        Err(failure) if failure.status == StatusCode::RANGE_NOT_SATISFIABLE => None,
-        Err(failure) if failure.status.is_server_error() => return Err(failure),
-        Err(failure) => Some(failure.message),
-    };
-    Ok(answer(&json!({"refusal": refusal, "path_style": call.shared.settings.path_style})))
+    try_reading(&call, &target, referer).await
 }
 
-/// Returns a GET like that of somebody who has typed the address.
-pub(super) fn strangers_request(call: &Call, uri: &str) -> Result<Request<Bytes>, Failure> {
-    let mut request = request(call, &Method::GET, uri, &[])?;
-    request.headers_mut().remove(REFERER);
-    Ok(request)
+/// Returns the bucket's name, if the visitor may read one of [`SETTINGS`].
+async fn require_some_setting(call: &Call, session: &Session, bucket: &str) -> Result<QualifiedName, Failure> {
+    for (parameter, action) in SETTINGS {
+        match require(call, session, &Target::of(&[("bucket", bucket), (parameter, "")])?, action).await {
+            Err(failure) if failure.status == StatusCode::FORBIDDEN => {}
+            decided => return decided.map(|(name, _)| name),
+        }
+    }
+    Err(Failure::denied("A trial needs the right to read the bucket's policy, its status, website or referer rules."))
 }

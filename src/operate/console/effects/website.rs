@@ -8,12 +8,21 @@ use cairn_s3::address::HostedBucket;
 use http::header::LOCATION;
 use serde_json::json;
 
-use super::public::strangers_request;
 use super::{full_name, is_allowed, require};
 use crate::json::{Answer, Failure, answer};
 use crate::routes::{Call, Called};
 use crate::session::Session;
+use crate::stranger::strangers_request;
 use crate::target::Target;
+
+/// Tells in which dialect the website is stored. Either dialect can often read it, but writing it back in the other one
+/// changes what visitors get.
+pub(crate) async fn dialect(call: Called) -> Answer {
+    let session = Session::by_proof(&call).await?;
+    let document = Target::of(&[("bucket", &Target::parse(call.query())?.bucket), ("website", "")])?;
+    let (_, bucket) = require(&call, &session, &document, Action::GetBucketWebsite).await?;
+    Ok(answer(&json!({"is_oss": bucket.oss_website().is_some()})))
+}
 
 /// The query names the bucket, and as `key` the index document.
 pub(crate) async fn show(call: Called) -> Answer {

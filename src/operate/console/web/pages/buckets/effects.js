@@ -8,7 +8,7 @@ import { serialise } from "../../lib/xml.js";
 /** @typedef {import("../../lib/route.js").Query} Query */
 
 /**
- * @param {"lifecycle" | "public" | "website"} name
+ * @param {"lifecycle" | "public" | "website" | "website-dialect"} name
  * @param {Query} query
  * @param {{signal?: AbortSignal, body?: object}} [options]
  * @returns {Promise<any>}

@@ -83,7 +83,8 @@ export async function makePrivate(bucket, folder) {
   const action = () => setFolders(bucket, stored, (folders) => folders.filter((one) => !one.startsWith(folder)));
   const isDone = await formDialog(
     { title: `Make ${nameOf(bucket, folder)} private?`, submit: "Make private", action },
-    h("p", {}, "Its public addresses stop working, also in its folders and on a website. Share links keep working."),
+    h("p", {}, "The switch stops opening it to everybody, also in its folders and on a website."),
+    h("p", {}, "Share links keep working. So do public ACLs and other statements of the policy."),
   );
   if (isDone) showResult(bucket, folder, "private");
   return isDone;
@@ -98,7 +99,7 @@ function showResult(bucket, folder, intent) {
 }
 
 /** @type {(bucket: string, stored: Stored, change: (folders: string[]) => string[]) => Promise<void>} */
-function setFolders(bucket, stored, change) {
+export function setFolders(bucket, stored, change) {
   // The dialog has already warned.
   const setting = { ...policy, title: "Public access", risksOfChange: undefined };
   const editor = { bucket, setting, stored, reload: async () => {}, mayChange: true, mayRemove: true };

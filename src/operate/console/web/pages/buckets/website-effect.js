@@ -31,6 +31,7 @@ import { makePublic } from "./public-switch.js";
  * @property {boolean} is_index_public
  * @property {boolean} lacksIndex
  * @property {boolean} needsReferer whether the referer rules refuse a visitor who types the address
+ * @property {string[]} refusedPages the site's addresses whose pages cannot load the site's own files
  */
 
 const ADDRESSES_MAX = 5;
@@ -48,7 +49,13 @@ export function websiteEffect(editor, site) {
     const asks = Boolean(site.index) && visit.status !== 200;
     const lacksIndex = asks && (await s3("HEAD", query, { signal }).then(() => false, isMissing));
     const refusal = visit.status === 403 ? (await askEffect("public", query, { signal })).refusal : null;
-    return { ...visit, lacksIndex, needsReferer: Boolean(refusal?.includes("referer")) };
+    // A browser names the site's own page when it fetches a picture or follows a link.
+    const urls = site.index && visit.status < 400 ? addressesOf(visit) : [];
+    const trials = await Promise.all(urls.map((referer) => askEffect("public", { ...query, referer }, { signal })));
+    const isRefused = (/** @type {{outcome: string | null, refusal: string}} */ trial) =>
+      trial.outcome === "refused" && (visit.is_index_public || trial.refusal.includes("referer"));
+    const refusedPages = urls.filter((_, index) => isRefused(trials[index]));
+    return { ...visit, lacksIndex, needsReferer: Boolean(refusal?.includes("referer")), refusedPages };
   };
   return view({
     load,
@@ -70,23 +77,36 @@ export function websiteEffect(editor, site) {
   });
 }
 
-/**
- * @param {Editor} editor
- * @param {Visit} visit
- */
-function served(editor, visit) {
+/** @param {Visit} visit */
+function addressesOf(visit) {
   const scheme = session().s3_has_tls ? "https" : "http";
   const onS3Port = (/** @type {string} */ host) => Object.assign(new URL(s3Endpoint()), { hostname: host }).href;
   const urls =
     visit.port === null
       ? visit.hosts_on_s3_port.map(onS3Port)
       : visit.hosts.map((host) => new URL(`${scheme}://${host}:${visit.port}/`).href);
-  const links = urls
-    .slice(0, ADDRESSES_MAX)
-    .map((url) => [" ", h("a", { href: url, target: "_blank", rel: "noreferrer" }, url)]);
+  return urls.slice(0, ADDRESSES_MAX);
+}
+
+/**
+ * @param {Editor} editor
+ * @param {Visit} visit
+ */
+function served(editor, visit) {
+  const isWhole = visit.refusedPages.length === 0;
+  const links = addressesOf(visit).map((url) => [" ", h("a", { href: url, target: "_blank", rel: "noreferrer" }, url)]);
   const words = visit.is_redirect ? " Visitors are redirected from" : " Visitors get the first page at";
   return [
-    stateLine([badge("Served", "good"), words, links], domainButton(editor, visit)),
+    stateLine(
+      [isWhole ? badge("Served", "good") : badge("Partly served", "warning"), words, links],
+      domainButton(editor, visit),
+    ),
+    !isWhole &&
+      stateLine([
+        h("strong", {}, "The site's own pictures and links are refused."),
+        ` The referer rules or the policy must allow requests from ${visit.refusedPages.join(", ")}.`,
+        " Behind a proxy, they must allow the address that visitors type instead.",
+      ]),
     h(
       "p",
       { class: "hint" },

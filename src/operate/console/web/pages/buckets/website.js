@@ -1,12 +1,11 @@
 // The website and the mirror rules. They share one document, and each card keeps the other's part.
 
-import { isError } from "../../api/http.js";
 import { count } from "../../lib/format.js";
 import { all, element, text } from "../../lib/xml.js";
 import { badge } from "../../ui/layout.js";
 import { readDocument, search } from "./document.js";
 import { blankRoot, documentSection, singleForm } from "./editor.js";
-import { readInOss } from "./effects.js";
+import { askEffect, readInOss } from "./effects.js";
 import { has, keepEmpty, put, switchField, textField, texts } from "./fields.js";
 import { xmlRules } from "./rules.js";
 import { tryButton } from "./trial.js";
@@ -17,6 +16,8 @@ const REDIRECT = "RedirectAllRequestsTo/HostName";
 const RULES = "RoutingRules/RoutingRule";
 const ORIGIN = "Redirect/MirrorURL";
 const PREFIX = "Condition/KeyPrefixEquals";
+/** The parts of OSS's document that S3's JSON lacks. */
+const ONLY_IN_OSS = ["IndexDocument/SupportSubDir", "IndexDocument/Type", "ErrorDocument/HttpStatus"];
 const BOOLEAN = { on: "true", off: "false" };
 
 /** @type {(rule: Element) => boolean} */
@@ -37,28 +38,33 @@ function indexEachFolder(root) {
   if (has(root, INDEX) && mirrorsOf(root).length > 0) put(root, "IndexDocument/SupportSubDir", ["true"]);
 }
 
-const websiteForm = singleForm({
+const DOCUMENT_FIELDS = [
+  textField("Index document", INDEX, {
+    half: true,
+    hint: "Usually index.html.",
+    write(root, values) {
+      const isNew = !has(root, INDEX);
+      put(root, values.length > 0 ? INDEX : "IndexDocument", values);
+      if (isNew) indexEachFolder(root);
+    },
+  }),
+  textField("Error document", "ErrorDocument/Key", {
+    half: true,
+    hint: "Optional, such as 404.html.",
+    write: (root, values) => put(root, values.length > 0 ? "ErrorDocument/Key" : "ErrorDocument", values),
+  }),
+];
+const REDIRECT_FIELD = textField("Or redirect everything to", REDIRECT, {
+  hint: "A host name. Leave both documents empty for this.",
+});
+
+/** @type {Omit<Parameters<typeof singleForm>[0], "fields">} */
+const FORM = {
   note: "Visitors see only the objects that everybody may read.",
   whenOff: "The site stops answering, and its redirects are deleted. Public objects and mirror rules stay.",
   isOn: isSite,
   whatStays: (root) =>
     mirrorsOf(root).length > 0 ? element(root.localName, element("RoutingRules", mirrorsOf(root))) : "",
-  fields: [
-    textField("Index document", INDEX, {
-      half: true,
-      hint: "Usually index.html.",
-      write(root, values) {
-        const isNew = !has(root, INDEX);
-        put(root, values.length > 0 ? INDEX : "IndexDocument", values);
-        if (isNew) indexEachFolder(root);
-      },
-    }),
-    textField("Error document", "ErrorDocument/Key", { half: true, hint: "Optional, such as 404.html." }),
-    textField("Or redirect everything to", REDIRECT, {
-      hint: "A host name. Leave both documents empty for this.",
-      fits: (root) => mirrorsOf(root).length === 0,
-    }),
-  ],
   describe(root) {
     if (!isSite(root)) return [badge("Off"), " The bucket is not a website."];
     if (has(root, REDIRECT)) return `Every request is redirected to ${text(root, REDIRECT)}.`;
@@ -69,7 +75,7 @@ const websiteForm = singleForm({
       countRedirects(root) > 0 && ` The site has ${count(countRedirects(root), "routing rule")}.`,
     ];
   },
-});
+};
 
 export const website = documentSection({
   title: "Website",
@@ -77,26 +83,28 @@ export const website = documentSection({
   name: "website",
   blank: blankRoot("WebsiteConfiguration"),
   removal: "DELETE",
-  read: (bucket, name, signal) =>
-    readDocument(bucket, name, signal).catch((error) => {
-      if (!isError(error, "NotExpressible")) throw error;
-      return readInOss(bucket, name, signal);
-    }),
+  // A site behaves as in the dialect that has set it, so it is edited in that dialect.
+  async read(bucket, name, signal) {
+    const { is_oss } = await askEffect("website-dialect", { bucket }, { signal });
+    return (is_oss ? readInOss : readDocument)(bucket, name, signal);
+  },
   completeJson(root, current) {
+    if (!current.isOss) return;
+    if (has(root, RULES) || has(root, REDIRECT)) throw new Error("This site is OSS's, so redirects need OSS's XML.");
     const mirrors = mirrorsOf(current.root).map((rule) => rule.cloneNode(true));
-    if (mirrors.length === 0) return;
-    if (has(root, RULES) || has(root, REDIRECT)) throw new Error("Beside mirror rules, redirects need OSS's XML.");
-    (all(root, "RoutingRules")[0] ?? root.appendChild(element("RoutingRules"))).append(...mirrors);
-    indexEachFolder(root);
+    put(root, "RoutingRules", mirrors.length > 0 ? [/** @type {Element[]} */ (mirrors)] : []);
+    for (const path of ONLY_IN_OSS) if (has(root, path.split("/")[0])) put(root, path, texts(current.root, path));
+    if (!text(current.root, INDEX)) indexEachFolder(root);
   },
   risksOfChange: (before, next) =>
     search(before, "MirrorURL").map(
       (url) => !search(next, "MirrorURL").includes(url) && `This deletes the mirror rule for ${url}.`,
     ),
   show(editor) {
-    const { root } = editor.stored;
+    const { root, isOss } = editor.stored;
+    const form = singleForm({ ...FORM, fields: isOss ? DOCUMENT_FIELDS : [...DOCUMENT_FIELDS, REDIRECT_FIELD] });
     const site = root && { index: text(root, INDEX), redirectsAll: has(root, REDIRECT) };
-    return [websiteForm(editor), site && isSite(root) && websiteEffect(editor, site)];
+    return [form(editor), site && isSite(root) && websiteEffect(editor, site)];
   },
 });
 
