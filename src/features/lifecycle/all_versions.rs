@@ -28,12 +28,17 @@ impl RuledBucket<'_> {
         versions: &[WalkedVersion],
         now: UnixMillis,
     ) -> Result<Option<DueKey>, MetadataError> {
-        let Some(first) = versions.first().filter(|_| self.removes_all_versions()) else { return Ok(None) };
-        let latest = match first.successor {
-            None => Some(first.clone()),
-            Some(_) => read_again(self.model.metadata(), self.bucket.id, &first.key, first.latest).await?,
-        };
+        let latest = if self.removes_all_versions() { self.latest_of(versions).await? } else { None };
         Ok(latest.and_then(|latest| Some(DueKey { step: self.verdict(&latest, now).all_versions?, latest })))
+    }
+
+    /// Returns the latest version of the key of `versions`. It can be on an earlier page.
+    pub(crate) async fn latest_of(&self, versions: &[WalkedVersion]) -> Result<Option<WalkedVersion>, MetadataError> {
+        let Some(first) = versions.first() else { return Ok(None) };
+        match first.successor {
+            None => Ok(Some(first.clone())),
+            Some(_) => read_again(self.model.metadata(), self.bucket.id, &first.key, first.latest).await,
+        }
     }
 }
 

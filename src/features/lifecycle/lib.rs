@@ -13,6 +13,7 @@
 //! Each turn of a walk ends with one write of its place and its inventory checkpoint. All else may be repeated.
 
 mod access_log;
+mod aftermath;
 mod all_versions;
 mod buckets;
 mod expiry;

@@ -23,6 +23,7 @@ use flate2::Compression;
 use flate2::read::{GzDecoder, GzEncoder};
 use serde::{Deserialize, Serialize};
 
+use crate::aftermath::Aftermath;
 use crate::limits::{COLLECTED_KEYS_MAX, PAGES_PER_PREVIEW_CALL, PREVIEWED_KEYS_MAX, PREVIEWED_RULES_BYTES_MAX, TURN};
 use crate::pages::Pages;
 use crate::progress::Stage;
@@ -103,7 +104,7 @@ impl Perform for PreviewLifecycle {
         let loaded = Loaded::find(&by.model, query).await.map_err(|error| self.error_of(error))?;
         let given = self.rules.as_deref().map(unpack_rules).transpose().map_err(AdminError::Refused)?;
         let rules = given.as_ref().map_or_else(|| own_rules(&loaded), Ok)?;
-        let mut preview = self.read(&by.model, &loaded, rules).await?;
+        let mut preview = self.read(&by.model, &loaded, rules, None).await?;
         for action in preview.rules.iter_mut().flat_map(|rule| rule.actions.values_mut()) {
             action.first_keys.truncate(PREVIEWED_KEYS_MAX);
         }
@@ -123,24 +124,39 @@ impl PreviewLifecycle {
     }
 
     /// Makes one call's preview of `rules` for a caller that has checked the rights itself. The field `rules` is unused.
+    ///
+    /// `rules` are a part of the document `whole`. A version counts as removed if they hide it and any rule then removes
+    /// it, or the other way round.
     #[boxed]
     pub async fn of_rules(
         &self,
         model: &Model,
         bucket: BucketId,
         rules: &Lifecycle,
+        whole: &Lifecycle,
     ) -> Result<LifecyclePreview, AdminError> {
         let query = FindBucket { bucket, ..FindBucket::default() };
         let loaded = Loaded::find(model, query).await.map_err(|error| self.error_of(error))?;
-        self.read(model, &loaded, rules).await
+        self.read(model, &loaded, rules, Some(whole)).await
     }
 
-    async fn read(&self, model: &Model, loaded: &Loaded, rules: &Lifecycle) -> Result<LifecyclePreview, AdminError> {
+    async fn read(
+        &self,
+        model: &Model,
+        loaded: &Loaded,
+        rules: &Lifecycle,
+        whole: Option<&Lifecycle>,
+    ) -> Result<LifecyclePreview, AdminError> {
         let mut place = self.continuation(loaded)?;
         let clock = &model.context().clock;
         let ruled = RuledBucket::new(model, loaded, Some(rules));
         let mut preview = LifecyclePreview::new(rules, self.at.map_or_else(|| clock.wall(), UnixMillis));
-        preview.read(&ruled, &mut place, clock).await.map_err(|error| self.error_of(error))?;
+        let aftermath = whole.map(|whole| Aftermath {
+            tried: &ruled,
+            whole: RuledBucket::new(model, loaded, Some(whole)),
+            now: clock.wall(),
+        });
+        preview.read(&ruled, aftermath.as_ref(), &mut place, clock).await.map_err(|error| self.error_of(error))?;
         preview.next = (place.stage != Stage::Done).then(|| BASE64_STANDARD.encode(place.encode()));
         Ok(preview)
     }
@@ -222,6 +238,7 @@ impl LifecyclePreview {
     async fn read(
         &mut self,
         ruled: &RuledBucket<'_>,
+        aftermath: Option<&Aftermath<'_>>,
         place: &mut Continuation,
         clock: &Clock,
     ) -> Result<(), MetadataError> {
@@ -230,7 +247,9 @@ impl LifecyclePreview {
             place.stage = match place.stage.clone() {
                 Stage::Done | Stage::Manifests => Stage::Done,
                 Stage::Uploads(after) => self.read_uploads(ruled, &uploads, after).await?,
-                Stage::Versions(from) => self.read_versions(ruled, &versions, &from, &mut place.null_marker).await?,
+                Stage::Versions(from) => {
+                    self.read_versions(ruled, aftermath, &versions, &from, &mut place.null_marker).await?
+                }
             };
             if place.stage == Stage::Done || clock.now() >= end {
                 break;
@@ -259,6 +278,7 @@ impl LifecyclePreview {
     async fn read_versions(
         &mut self,
         ruled: &RuledBucket<'_>,
+        aftermath: Option<&Aftermath<'_>>,
         pages: &Pages<'_>,
         from: &VersionCursor,
         null_marker: &mut Option<NullMarker>,
@@ -267,13 +287,18 @@ impl LifecyclePreview {
         self.examined += page.entries.len() as u64;
         let now = UnixMillis(self.at);
         let mut verdicts = Vec::new();
+        let mut losses = Vec::new();
         for versions in page.entries.chunk_by(|one, next| one.key == next.key) {
             match ruled.due_key(versions, now).await? {
                 Some(key) => verdicts.extend(versions.iter().map(|version| key.verdict(ruled, version))),
                 None => verdicts.extend(versions.iter().map(|version| ruled.verdict(version, now))),
             }
+            match aftermath {
+                Some(aftermath) => losses.extend(aftermath.losses(versions, now).await?),
+                None => losses.resize(verdicts.len(), None),
+            }
         }
-        for (version, verdict) in page.entries.iter().zip(verdicts) {
+        for ((version, verdict), mut loss) in page.entries.iter().zip(verdicts).zip(losses) {
             let (key, size) = (&version.key, version.row.facts.size);
             if let Some(step) = verdict.held {
                 self.count(step, "held".to_owned(), key, size);
@@ -293,10 +318,16 @@ impl LifecyclePreview {
                 }
                 let action = match step.action {
                     Action::Transition(class) => format!("move to {}", class.as_str()),
-                    Action::Expire if survives => "hide".to_owned(),
-                    Action::Expire | Action::Remove | Action::RemoveAll | Action::Abort => "remove".to_owned(),
+                    Action::Expire if survives && loss.is_none() => "hide".to_owned(),
+                    Action::Expire | Action::Remove | Action::RemoveAll | Action::Abort => {
+                        loss = None;
+                        "remove".to_owned()
+                    }
                 };
                 self.count(step, action, key, size);
+            }
+            if let Some(step) = loss {
+                self.count(step, "remove".to_owned(), key, size);
             }
         }
         Ok(if page.next.is_end() { Stage::Done } else { Stage::Versions(page.next) })
@@ -322,5 +353,26 @@ impl PreviewedAction {
         if self.first_keys.len() < COLLECTED_KEYS_MAX && self.first_keys.last().is_none_or(|last| last != key) {
             self.first_keys.push(key.to_owned());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PreviewLifecycle;
+
+    #[test]
+    fn wrong_json_is_explained_without_the_words_of_xml() {
+        let with = |fields: &str| format!(r#"{{"Rules": [{{"Status": "Enabled", {fields}}}]}}"#);
+        for (text, words) in [
+            (with(r#""Expire": {"Days": 7}"#), &["the JSON does not have awscli's form", "the field <Expire>"][..]),
+            (with(r#""Prefix": null, "Expiration": {"Days": 7}"#), &["the field <Prefix> has an invalid value"]),
+            ("{".to_owned(), &["not valid JSON"]),
+        ] {
+            let message = PreviewLifecycle::pack_rules(&text).unwrap_err();
+            assert!(words.iter().all(|part| message.contains(part)), "{message}");
+            assert!(!message.contains("XML") && !message.contains("element"), "{message}");
+        }
+        let of_xml = PreviewLifecycle::pack_rules("<LifecycleConfiguration><Ruel/></LifecycleConfiguration>");
+        assert!(of_xml.unwrap_err().contains("the element <Ruel>"));
     }
 }

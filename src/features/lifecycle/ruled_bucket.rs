@@ -171,7 +171,12 @@ impl<'a> RuledBucket<'a> {
     pub(crate) fn abort_of(&self, upload: &ListedUpload) -> Option<Step> {
         let subject =
             Subject { key: upload.key.as_str(), standing: Standing::Upload, since: upload.initiated, content: None };
-        self.rules?.plan(&subject, &self.terms).removal()
+        self.removal_of(&subject)
+    }
+
+    /// Returns the step that expires, removes or aborts `subject`, even if it is not due yet.
+    pub(crate) fn removal_of(&self, subject: &Subject<'_>) -> Option<Step> {
+        self.rules?.plan(subject, &self.terms).removal()
     }
 
     /// Returns the facts that the shard must find unchanged when it acts on `version`.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::places::Room;
+
 /// A working day, with room to spare.
 pub(crate) const SIGN_IN_LIFETIME: Duration = Duration::from_secs(12 * 3_600);
 /// The longest life of a presigned URL.
@@ -10,7 +12,7 @@ pub(crate) const SHARE_SECONDS_MAX: u64 = 7 * 24 * 3_600;
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 16 << 10;
 
 /// Calls of lifecycle previews that one gateway answers at a time. Each holds up to 4 MiB of rules, and reads for 2 s.
-pub(crate) const PREVIEWS_MAX: usize = 16;
+pub(crate) const PREVIEWS: Room = Room { all: 16, for_one_visitor: 8 };
 
 /// Most rights in one question. A page asks for about 40, and each can cost one lookup.
 pub(crate) const NEEDS_MAX: usize = 100;
@@ -31,7 +33,9 @@ pub(crate) const ZIP_NAME_BYTES_MAX: usize = 8 << 20;
 pub(crate) const ZIP_SELECTED_MAX: usize = 10_000;
 pub(crate) const ZIP_SELECTION_BYTES_MAX: usize = 4 << 20;
 /// ZIP downloads of one gateway at a time. One account gets half, so that it cannot keep the others waiting.
-pub(crate) const ZIPS_MAX: usize = 6;
+pub(crate) const ZIPS: Room = Room { all: 6, for_one_visitor: 3 };
+/// Selections that are still arriving, in 128 MiB. A visitor needs no right to send one, and can send it slowly.
+pub(crate) const ARRIVING_SELECTIONS: Room = Room { all: 32, for_one_visitor: 4 };
 /// A request of a ZIP download is repeated for this long after a 503, which a rate limit or an election causes.
 pub(crate) const ZIP_RETRY_MAX: Duration = Duration::from_secs(30);
 pub(crate) const ZIP_RETRY_PAUSE: Duration = Duration::from_millis(500);

@@ -93,7 +93,7 @@ def test_the_other_cards_take_the_json_of_the_aws_command_line(visit, tenant):
         assert document.items() <= read(Bucket=tenant.bucket).items()
 
 
-def test_a_user_sees_only_the_names_that_they_may_list(visit, tenant):
+def test_a_user_gets_a_count_only_for_a_prefix_that_they_may_list(visit, tenant):
     for key in ("mine/plan", "secret/pay"):
         tenant.s3.put_object(Bucket=tenant.bucket, Key=key)
     own_folder = allow("s3:ListBucket", Condition={"StringLike": {"s3:prefix": "mine/*"}})
@@ -101,8 +101,14 @@ def test_a_user_sees_only_the_names_that_they_may_list(visit, tenant):
     enter(console, "Add lifecycle rule", WEEK)
     with console.page.expect_response(lambda answer: '"ever":true' in (answer.request.post_data or "")) as answer:
         console.click("Save")
-    assert answer.value.json()["actions"] == {"remove": {"count": 3, "bytes": 4, "first_keys": ["mine/plan"]}}
-    console.sees("Names that you may not list are left out.")
+    assert answer.value.json()["actions"] == {}
+    console.sees("you may not list all objects")
+    expect(figures(console, "Due at once or later")).to_contain_text("Unknown")
+    console.examine("lifecycle-preview-unknown")
+    console.submit("Cancel")
+    console.field("Prefix").fill("mine/")
+    console.click("Save")
+    expect(figures(console, "Due at once or later")).to_contain_text("for good: 1 object, 0 Bmine/plan")
 
     request = answer.value.request
     stranger = visit(tenant.store, "nowhere", who=tenant.user("bob", allow(["s3:Get*", "s3:List*"])))

@@ -16,7 +16,7 @@ use http::request::Parts;
 use http::response;
 
 use super::Visit;
-use crate::access::{Access, DecidedBeforeServing, Right, ServedIn, condition_keys_of};
+use crate::access::{Access, DecidedBeforeServing, Right, ServedIn, condition_keys_of, require_on_all_keys};
 use crate::pipeline::authenticate::authenticate;
 use crate::pipeline::website::answer_numbered_visitor;
 use crate::request::{ConditionOverrides, Exchange, RequestFacts};
@@ -25,7 +25,18 @@ impl Visit {
     /// Returns the bucket that `head` names, if the sender of `head` has the right `action` on its bucket or key. The
     /// request is not served.
     #[boxed]
-    pub async fn require(&self, mut head: Parts, action: Action) -> Result<(QualifiedName, Arc<Bucket>), S3Error> {
+    pub async fn require(&self, head: Parts, action: Action) -> Result<(QualifiedName, Arc<Bucket>), S3Error> {
+        self.require_with(head, action, &[]).await
+    }
+
+    /// Works like [`Self::require`], and also requires the rights `on_all_keys`. A `Deny` for any key refuses them.
+    #[boxed]
+    pub async fn require_with(
+        &self,
+        mut head: Parts,
+        action: Action,
+        on_all_keys: &[Action],
+    ) -> Result<(QualifiedName, Arc<Bucket>), S3Error> {
         head.extensions.insert(KnownHost::Console);
         let gateway = &self.gateway;
         let request = S3Request::parse(&RequestHead::of(&head), &gateway.settings().addressing)?;
@@ -60,6 +71,9 @@ impl Visit {
             deadline: clock.now() + CATALOG_WAIT_MAX,
         };
         let bucket = access.authorise(&exchange, None).await?;
+        for right in on_all_keys {
+            require_on_all_keys(&exchange, *right, &bucket.configuration().access)?;
+        }
         Ok((bucket.qualified_name().clone(), Arc::clone(bucket.configuration())))
     }
 

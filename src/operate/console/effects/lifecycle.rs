@@ -1,10 +1,10 @@
 //! The preview of lifecycle rules, for every visitor who may set the bucket's rules.
 //!
 //! # Invariants
-//! An answer shows only keys that the visitor may list. The place of the next call holds a key too, so it is encrypted.
+//! The visitor chooses the filter, so even a count tells names, sizes and tags. Cairn therefore counts only for a visitor
+//! who may read those. The place of the next call can hold any key, so it is encrypted.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use cairn_catalog::rows::VersioningMode;
 use cairn_lifecycle::preview::{PreviewLifecycle, PreviewedAction};
@@ -14,12 +14,15 @@ use cairn_s3::lifecycle::{DOCUMENT, Expiration, Lifecycle, LifecycleConfiguratio
 use cairn_s3::limits::LIFECYCLE_BODY_BYTES_MAX;
 use cairn_s3::replication::Switch;
 use cairn_s3::{S3Error, S3ErrorCode};
+use http::Method;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::{is_allowed, require};
+use crate::forward::{request, sign};
 use crate::json::{Answer, Failure, answer};
-use crate::limits::{DOCUMENT_BYTES_MAX, PREVIEWS_MAX};
+use crate::limits::{DOCUMENT_BYTES_MAX, PREVIEWS};
+use crate::places::Places;
 use crate::routes::{Call, Called};
 use crate::session::Session;
 use crate::target::Target;
@@ -33,8 +36,6 @@ struct Asked {
     subject: Subject,
     /// Whether to count all that the rules will ever do to today's objects, and not only the due actions.
     ever: bool,
-    /// Whether the page has room for more keys.
-    with_keys: bool,
     after: Option<String>,
 }
 
@@ -47,25 +48,9 @@ enum Subject {
     Document(String),
 }
 
-/// The number of calls that this gateway is answering.
+/// The calls that this gateway is answering.
 #[derive(Default)]
-pub(crate) struct Previews(AtomicUsize);
-
-struct Running<'a>(&'a Previews);
-
-impl Previews {
-    fn begin(&self) -> Result<Running<'_>, S3Error> {
-        let others = self.0.fetch_add(1, Ordering::Relaxed);
-        let running = Running(self);
-        if others < PREVIEWS_MAX { Ok(running) } else { Err(S3ErrorCode::SlowDown.into()) }
-    }
-}
-
-impl Drop for Running<'_> {
-    fn drop(&mut self) {
-        self.0.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
+pub(crate) struct Previews(Places);
 
 /// Reads a bounded part of the bucket. The page adds up the answers.
 pub(crate) async fn preview(call: Called) -> Answer {
@@ -73,44 +58,48 @@ pub(crate) async fn preview(call: Called) -> Answer {
     let name = Target::parse(call.query())?.bucket;
     let document = Target::of(&[("bucket", &name), ("lifecycle", "")])?;
     let (_, bucket) = require(&call, &session, &document, Action::PutLifecycleConfiguration).await?;
-    let _running = call.shared.previews.begin()?;
+    let _place = call
+        .shared
+        .previews
+        .0
+        .take(&session, PREVIEWS)
+        .ok_or_else(|| Failure::from(S3Error::from(S3ErrorCode::SlowDown)))?;
     let body = call.visit.read_body(LIFECYCLE_BODY_BYTES_MAX + DOCUMENT_BYTES_MAX).await?;
     let asked: Asked = serde_json::from_slice(&body).map_err(|_| Failure::invalid("The request lacks a field."))?;
 
     let saved = bucket.document(DOCUMENT).and_then(|stored| LifecycleConfiguration::from_stored(stored).ok());
     let (rules, counted) = choose(&asked.subject, saved.unwrap_or_default())?;
+    let described = rules.rules.iter().filter(|rule| counted.contains(&rule.id));
+    let described: Vec<_> = described
+        .map(|rule| json!({"id": rule.id, "prefix": rule.scope.conditions().map(|conditions| conditions.prefix)}))
+        .collect();
+    let uncounted = |doubt: Option<&str>| {
+        answer(&json!({"rules": described, "examined": 0, "actions": {}, "doubt": doubt, "next": null}))
+    };
     if counted.is_empty() {
-        return Ok(answer(&json!({"rules": [], "examined": 0, "actions": {}, "hides_keys": false, "next": null})));
+        return Ok(uncounted(None));
+    }
+    let tried = Lifecycle::new(&narrowed(&rules, &counted));
+    if !may_list_all(&call, &session, &name, &bucket, &tried).await? {
+        return Ok(uncounted(Some("listing")));
+    }
+    if depends_on_tags(&rules, &counted, &tried) && !may_read_all_tags(&call, &session, &document, &bucket).await? {
+        return Ok(uncounted(Some("tags")));
     }
     let after = asked.after.map(|sealed| open_place(&call, &sealed)).transpose()?;
-    let part = PreviewLifecycle { bucket: name.clone(), rules: None, at: asked.ever.then_some(END_OF_TIME), after };
-    let found = part.of_rules(call.model(), bucket.id, &Lifecycle::new(&narrowed(&rules, &counted))).await?;
+    let part = PreviewLifecycle { bucket: name, rules: None, at: asked.ever.then_some(END_OF_TIME), after };
+    let found = part.of_rules(call.model(), bucket.id, &tried, &Lifecycle::new(&rules)).await?;
 
     let mut actions = BTreeMap::<&str, PreviewedAction>::new();
     for (action, figures) in found.rules.iter().filter(|rule| counted.contains(&rule.id)).flat_map(|rule| &rule.actions)
     {
         actions.entry(action).or_default().add(figures);
     }
-    let mut hides_keys = false;
-    for (action, figures) in &mut actions {
-        for key in std::mem::take(&mut figures.first_keys).into_iter().filter(|_| asked.with_keys) {
-            if may_list(&call, &session, &name, listings_of(action, &bucket), &key).await? {
-                figures.first_keys.push(key);
-            } else {
-                hides_keys = true;
-            }
-        }
-    }
-    let described = rules
-        .rules
-        .iter()
-        .filter(|rule| counted.contains(&rule.id))
-        .map(|rule| json!({"id": rule.id, "prefix": rule.scope.conditions().map(|conditions| conditions.prefix)}));
     Ok(answer(&json!({
-        "rules": described.collect::<Vec<_>>(),
+        "rules": described,
         "examined": found.examined,
         "actions": actions,
-        "hides_keys": hides_keys,
+        "doubt": bucket.migration().map(|_| "migration"),
         "next": found.next.as_deref().map(|place| seal_place(&call, place)),
     })))
 }
@@ -156,7 +145,12 @@ fn narrowed(all: &LifecycleConfiguration, counted: &[String]) -> LifecycleConfig
     let kept = all.rules.iter().enumerate().filter(|(at, rule)| {
         counted.contains(&rule.id) || (is_guard(rule) && last_guarded.is_some_and(|last| *at < last))
     });
-    LifecycleConfiguration { rules: kept.map(|(_, rule)| rule.clone()).collect(), minimum_size: all.minimum_size }
+    // A guard's own expiration would take the credit for hiding an object.
+    let kept = kept.map(|(_, rule)| LifecycleRule {
+        expiration: rule.expiration.filter(|_| counted.contains(&rule.id)),
+        ..rule.clone()
+    });
+    LifecycleConfiguration { rules: kept.collect(), minimum_size: all.minimum_size }
 }
 
 fn deletes(rule: &LifecycleRule) -> bool {
@@ -174,30 +168,75 @@ fn is_guard(rule: &LifecycleRule) -> bool {
     rule.status == Switch::Enabled && rule.noncurrent_expiration.is_some_and(|age| age.kept.is_some())
 }
 
+/// Returns whether a rule tests the tags of an object that the preview of `tried` reads.
+fn depends_on_tags(all: &LifecycleConfiguration, counted: &[String], tried: &Lifecycle) -> bool {
+    let read = tried.version_prefixes();
+    let is_read = |prefix: &str| read.iter().any(|other| other.starts_with(prefix) || prefix.starts_with(other));
+    let deciding = all.rules.iter().filter(|rule| deletes(rule) || counted.contains(&rule.id));
+    deciding.filter_map(|rule| rule.scope.conditions()).any(|conditions| {
+        let has_tags = !conditions.tags.is_empty() || conditions.excluded.iter().any(|spared| spared.tag.is_some());
+        has_tags && is_read(conditions.prefix.as_deref().unwrap_or_default())
+    })
+}
+
+async fn may_read_all_tags(
+    call: &Call,
+    session: &Session,
+    document: &Target,
+    bucket: &Bucket,
+) -> Result<bool, Failure> {
+    let rights: &[Action] = if bucket.settings.versioning == VersioningMode::Off {
+        &[Action::GetObjectTagging]
+    } else {
+        &[Action::GetObjectTagging, Action::GetObjectVersionTagging]
+    };
+    let signed = sign(call, &session.signer(call, "s3"), request(call, &Method::GET, &document.uri(), &[])?)?;
+    let decision = call.visit.require_with(signed.into_parts().0, Action::PutLifecycleConfiguration, rights).await;
+    is_allowed(decision.map_err(Failure::from))
+}
+
 /// A parameter that selects a listing, and the right that the listing needs.
 type Listing = (&'static str, &'static str, Action);
 
-/// Returns the listings that show the keys of a preview's action.
-fn listings_of(action: &str, bucket: &Bucket) -> &'static [Listing] {
+/// Returns whether the visitor may list all versions and uploads that the preview of `tried` reads.
+async fn may_list_all(
+    call: &Call,
+    session: &Session,
+    name: &str,
+    bucket: &Bucket,
+    tried: &Lifecycle,
+) -> Result<bool, Failure> {
     const VERSIONS: Listing = ("versions", "", Action::ListBucketVersions);
-    if action == "abort" {
-        &[("uploads", "", Action::ListBucketMultipartUploads)]
-    } else if action == "hide" || bucket.settings.versioning == VersioningMode::Off {
+    const UPLOADS: &[Listing] = &[("uploads", "", Action::ListBucketMultipartUploads)];
+    let of_versions: &[Listing] = if bucket.settings.versioning == VersioningMode::Off {
         &[("list-type", "2", Action::ListBucket), VERSIONS]
     } else {
         &[VERSIONS]
+    };
+    for (listings, prefixes) in [(of_versions, tried.version_prefixes()), (UPLOADS, tried.upload_prefixes())] {
+        // One decision for the whole bucket saves up to 1,000.
+        if prefixes.is_empty() || may_list(call, session, name, listings, "").await? {
+            continue;
+        }
+        for prefix in prefixes {
+            if !may_list(call, session, name, listings, prefix).await? {
+                return Ok(false);
+            }
+        }
     }
+    Ok(true)
 }
 
+/// Decides listings without a delimiter, which show all keys below `prefix`.
 async fn may_list(
     call: &Call,
     session: &Session,
     bucket: &str,
     listings: &[Listing],
-    key: &str,
+    prefix: &str,
 ) -> Result<bool, Failure> {
     for (parameter, value, right) in listings {
-        let listing = Target::of(&[("bucket", bucket), (parameter, value), ("prefix", key)])?;
+        let listing = Target::of(&[("bucket", bucket), (parameter, value), ("prefix", prefix)])?;
         if is_allowed(require(call, session, &listing, *right).await)? {
             return Ok(true);
         }

@@ -1,43 +1,34 @@
 //! Lists and reads the objects of a folder.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use cairn_http_server::http1::ResponseBody;
 use cairn_s3::address::percent_decode;
 use cairn_s3::auth::sign::Signer;
 use cairn_s3::header::parse_iso_date;
-use cairn_types::{CanonicalId, UnixMillis};
+use cairn_types::UnixMillis;
 use http::{Method, Response, StatusCode};
-use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::names::escape;
 use super::selection::{Selected, Selection};
 use crate::forward::{read_xml, request, require_success, sign};
 use crate::json::Failure;
-use crate::limits::{ZIP_ENTRIES_MAX, ZIP_NAME_BYTES_MAX, ZIP_RETRY_MAX, ZIP_RETRY_PAUSE, ZIPS_MAX};
+use crate::limits::{ZIP_ENTRIES_MAX, ZIP_NAME_BYTES_MAX, ZIP_RETRY_MAX, ZIP_RETRY_PAUSE, ZIPS};
+use crate::places::{Place, Places};
 use crate::routes::Call;
 use crate::session::Session;
 use crate::target::Target;
 
-/// The account of each open folder.
 #[derive(Default)]
-pub(crate) struct OpenFolders(Mutex<Vec<Weak<CanonicalId>>>);
+pub(crate) struct OpenFolders {
+    open: Places,
+    pub(super) arriving_selections: Places,
+}
 
-impl OpenFolders {
-    /// Takes a place until the returned value is dropped.
-    fn enter(&self, account: &CanonicalId) -> Result<Arc<CanonicalId>, Failure> {
-        let mut open = self.0.lock();
-        open.retain(|place| place.strong_count() > 0);
-        let own = open.iter().filter(|place| place.upgrade().as_deref() == Some(account)).count();
-        if open.len() >= ZIPS_MAX || own >= ZIPS_MAX / 2 {
-            let message = "The server is already sending several ZIP files. Try again when one is done.";
-            return Err(Failure::new(StatusCode::TOO_MANY_REQUESTS, "TooManyDownloads", message));
-        }
-        let place = Arc::new(account.clone());
-        open.push(Arc::downgrade(&place));
-        Ok(place)
-    }
+pub(super) fn busy() -> Failure {
+    let message = "The server is already sending several ZIP files. Try again when one is done.";
+    Failure::new(StatusCode::TOO_MANY_REQUESTS, "TooManyDownloads", message)
 }
 
 pub(super) struct Folder {
@@ -45,7 +36,7 @@ pub(super) struct Folder {
     signer: Signer,
     /// The key is the prefix.
     place: Target,
-    _room: Arc<CanonicalId>,
+    _room: Place,
 }
 
 pub(super) struct Listed {
@@ -108,7 +99,7 @@ struct Contents {
 
 impl Folder {
     pub(super) fn open(call: Arc<Call>, session: &Session, mut place: Target) -> Result<Self, Failure> {
-        let room = call.shared.zips.enter(&session.token().account)?;
+        let room = call.shared.zips.open.take(session, ZIPS).ok_or_else(busy)?;
         place.key = place.take("prefix").unwrap_or_default();
         Ok(Self { signer: session.signer(&call, "s3"), call, place, _room: room })
     }

@@ -53,8 +53,8 @@ pub(crate) async fn link(call: Called) -> Answer {
 /// Returns the URL to which the page posts the same selection again. The query names the bucket and the prefix.
 pub(crate) async fn link_to_selection(call: Called) -> Answer {
     let session = Session::by_proof(&call).await?;
+    let (selection, digest) = Selection::read(&call, &session).await?;
     let folder = Folder::open(Arc::clone(&call), &session, Target::parse(call.query())?)?;
-    let (selection, digest) = Selection::read(&call).await?;
     let url = format!("api/zip/selection?digest={digest}&{}", call.query());
     offer(&folder, selection, session.with_ticket(&url)).await
 }
@@ -76,8 +76,8 @@ pub(crate) async fn download_selection(call: Called) -> Answer {
     let (session, query) = Session::by_ticket(&call).await?;
     let mut target = Target::parse(query)?;
     let covered = target.take("digest");
+    let (selection, digest) = Selection::read(&call, &session).await?;
     let folder = Folder::open(Arc::clone(&call), &session, target)?;
-    let (selection, digest) = Selection::read(&call).await?;
     if covered != Some(digest) {
         return Err(Failure::denied("This link was made for another selection."));
     }

@@ -8,9 +8,11 @@ use http::header::CONTENT_SECURITY_POLICY;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
+use super::folder::busy;
 use crate::json::Failure;
-use crate::limits::{ZIP_SELECTED_MAX, ZIP_SELECTION_BYTES_MAX};
+use crate::limits::{ARRIVING_SELECTIONS, ZIP_SELECTED_MAX, ZIP_SELECTION_BYTES_MAX};
 use crate::routes::Call;
+use crate::session::Session;
 
 /// All keys are without the prefix of the folder in which the visitor has selected them.
 #[derive(Deserialize)]
@@ -35,7 +37,8 @@ impl Selection {
     }
 
     /// Returns the selection in the request's body, and its digest.
-    pub(super) async fn read(call: &Call) -> Result<(Self, String), Failure> {
+    pub(super) async fn read(call: &Call, session: &Session) -> Result<(Self, String), Failure> {
+        let _place = call.shared.zips.arriving_selections.take(session, ARRIVING_SELECTIONS).ok_or_else(busy)?;
         let body = call.visit.read_body(ZIP_SELECTION_BYTES_MAX).await.map_err(Failure::from);
         Self::parse(&body.map_err(|why| if why.code == "MaxMessageLengthExceeded" { too_large() } else { why })?)
     }

@@ -18,7 +18,7 @@ import { texts } from "./fields.js";
  * @property {{id: string, prefix: string | null}[]} rules
  * @property {number} examined
  * @property {Record<string, Figures>} actions
- * @property {boolean} hides_keys
+ * @property {keyof typeof DOUBTS | null} doubt
  * @property {string | null} next
  */
 
@@ -31,6 +31,14 @@ const ACTIONS = {
   hide: "Hidden behind a delete marker",
   abort: "Ended, with their parts",
   held: "Held back by a lock, by replication or by a restore",
+};
+/** The reasons why the server cannot count all objects. */
+const DOUBTS = {
+  listing:
+    "Cairn has not counted, because you may not list all objects, old versions or uploads that the rules select.",
+  tags: "Cairn has not counted, because a rule selects by tag, and you may not read the tags of all objects.",
+  migration:
+    "The bucket is migrating, and only the copies are counted. The rules start at the finish, and then delete the other objects too.",
 };
 
 /**
@@ -95,8 +103,9 @@ class Tally {
   /** @type {Map<string, Figures>} */
   actions = new Map();
   examined = 0;
-  hidesKeys = false;
-  isComplete = false;
+  /** @type {Part["doubt"]} */
+  doubt = null;
+  hasEnded = false;
   /** @type {unknown} */
   failure = null;
   /** @type {string | null} */
@@ -115,8 +124,7 @@ class Tally {
 
   /** @param {AbortSignal} [signal] */
   async step(signal) {
-    const with_keys = (this.actions.get("remove")?.first_keys.length ?? 0) < KEYS_MAX || this.actions.size > 1;
-    const body = { subject: this.subject, ever: this.ever, with_keys, after: this.#next };
+    const body = { subject: this.subject, ever: this.ever, after: this.#next };
     try {
       this.#add(await askEffect("lifecycle", { bucket: this.bucket }, { body, signal }));
     } catch (error) {
@@ -133,9 +141,9 @@ class Tally {
     }
     this.rules = part.rules;
     this.examined += part.examined;
-    this.hidesKeys ||= part.hides_keys;
+    this.doubt ??= part.doubt;
     this.#next = part.next;
-    this.isComplete = !part.next;
+    this.hasEnded = !part.next;
   }
 }
 
@@ -152,20 +160,19 @@ function preview(due) {
   const toggle = button("Stop counting", () => (running ? running.abort() : void run()));
   const draw = () => {
     const failure = due.failure ?? ever.failure;
-    const isComplete = due.isComplete && ever.isComplete;
+    const hasEnded = due.hasEnded && ever.hasEnded;
+    const doubt = due.doubt ?? ever.doubt;
     const read = `${count(Math.min(due.examined, ever.examined), "version or upload", "versions and uploads")} read`;
-    fill(
-      state,
-      isComplete ? `The count is complete: ${read}.` : `${running ? "Counting" : "Stopped"}: ${read} so far.`,
-    );
-    toggle.hidden = isComplete;
+    const end = doubt ? "The count is not complete." : `The count is complete: ${read}.`;
+    fill(state, hasEnded ? end : `${running ? "Counting" : "Stopped"}: ${read} so far.`);
+    toggle.hidden = hasEnded;
     fill(toggle, running ? "Stop counting" : "Go on counting");
     fill(
       figures,
       Boolean(failure) && notice("bad", h("strong", {}, "The preview has failed."), h("p", {}, messageOf(failure))),
+      doubt && notice("warning", DOUBTS[doubt]),
       block("Due at once", due),
       block("Due at once or later", ever),
-      (due.hidesKeys || ever.hidesKeys) && h("p", { class: "hint" }, "Names that you may not list are left out."),
     );
   };
   const run = async () => {
@@ -173,7 +180,7 @@ function preview(due) {
     running = own;
     due.failure = ever.failure = null;
     const work = async (/** @type {Tally} */ tally) => {
-      while (!tally.isComplete && !tally.failure && !own.signal.aborted) {
+      while (!tally.hasEnded && !tally.failure && !own.signal.aborted) {
         await tally.step(own.signal);
         if (!shown.isConnected) own.abort();
         draw();
@@ -200,7 +207,8 @@ function preview(due) {
  * @param {string} title
  * @param {Tally} tally
  */
-function block(title, { actions, isComplete }) {
+function block(title, { actions, hasEnded, doubt }) {
+  const isComplete = hasEnded && !doubt;
   const lines = [...actions].map(([name, figures]) => {
     const amount = `${count(figures.count, name === "abort" ? "upload" : "object")}, ${size(figures.bytes)}`;
     const keys = figures.first_keys.map((key) => h("li", { class: "name" }, key));

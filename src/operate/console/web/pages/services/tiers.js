@@ -33,10 +33,13 @@ import { remotesCard } from "./remotes.js";
  * @typedef {{name: string, state: string, url: string, bucket: string, prefix?: string, archive: boolean,
  *   classes: string[], versions: number, bytes: number, moving: number, unused: number, lost?: number,
  *   keep_deleted_seconds: number}} Tier
- * @typedef {{class: string, has_pool: boolean, tier: string | null, tiered_bytes: number}} StorageClass
+ * @typedef {{class: string, has_pool: boolean, tier: string | null, tiered_bytes: number,
+ *   smallest_object: number | null}} StorageClass
  */
 
 const LOST_SHOWN_MAX = 20;
+/** The default of `cairn admin tier add`. */
+const KEEP_DELETED_DAYS = 7;
 
 export function tiersPage() {
   const load = (/** @type {AbortSignal} */ signal) =>
@@ -63,7 +66,7 @@ function tierTable(tiers, classes, refresh) {
   if (tiers.length === 0) return h("p", {}, "There is no tier yet.");
   const buttons = (/** @type {Tier} */ tier) => [
     rowButton("Check", tier.name, () => checkTier(tier.name, refresh)),
-    (tier.state !== "open" || tier.classes.length === 0) &&
+    (tier.state !== "open" || tier.classes.length === 0 || tier.keep_deleted_seconds === 0) &&
       rowButton("Use", tier.name, () => useTier(tier, classes, refresh)),
     tier.versions > 0 && tier.state !== "recalling" && rowButton("Recall", tier.name, () => recallTier(tier, refresh)),
     tier.versions === 0 && rowButton("Remove", tier.name, () => removeTier(tier, refresh)),
@@ -72,7 +75,7 @@ function tierTable(tiers, classes, refresh) {
     { title: "Name", cell: ({ name, archive }) => [named(name), archive && h("p", { class: "hint" }, "Archive")] },
     { title: "Place", cell: ({ url, bucket, prefix = "" }) => `${url}/${bucket}/${prefix}` },
     { title: "Classes", cell: (tier) => tier.classes.join(", ") || "None" },
-    { title: "State", kind: "short", cell: stateOf },
+    { title: "State", kind: "short", cell: (tier) => [stateOf(tier), keepWarning(tier)] },
     { title: "Holds", kind: "number", cell: ({ versions, bytes }) => `${count(versions, "version")}, ${size(bytes)}` },
     { title: "Actions", kind: "actions", cell: buttons },
   ]);
@@ -82,6 +85,11 @@ function tierTable(tiers, classes, refresh) {
 function stateOf({ state, classes, lost }) {
   if (lost) return badge(`${count(lost, "version")} lost`, "bad");
   return state === "open" && classes.length === 0 ? badge("no class leads here", "warning") : badge(state);
+}
+
+/** @param {Tier} tier */
+function keepWarning({ keep_deleted_seconds }) {
+  return keep_deleted_seconds === 0 && h("p", {}, badge("keeps no deleted versions", "warning"));
 }
 
 /** @param {StorageClass[]} classes */
@@ -155,14 +163,19 @@ async function addTier(classes, refresh) {
  * @param {StorageClass[]} classes
  * @param {Refresh} refresh
  */
-function useTier({ name, state }, classes, refresh) {
+function useTier({ name, state, keep_deleted_seconds }, classes, refresh) {
   const action = async (/** @type {import("../../ui/form.js").Values} */ values) => {
-    if (state !== "open") await admin("tier/set", { name, open: true }, PATIENT);
+    const settings = values.days ? { keep_deleted_seconds: Number(values.days) * 86_400 } : {};
+    if (state !== "open" || values.days) await admin("tier/set", { name, open: true, settings }, PATIENT);
     if (values.class) await admin("class/set", { class: values.class, tier: name });
     await refresh();
   };
   const note = state !== "open" && h("p", {}, "The tier takes objects again. A recall ends.");
-  return formDialog({ title: `Use ${name}`, submit: "Save", action }, note, classField(classes));
+  const hint =
+    "Deleted versions leave this tier at once, so a restored backup would lack them. Choose more than the age of the oldest backup that you would restore.";
+  const days = { name: "days", type: "number", min: 0, required: true, value: String(KEEP_DELETED_DAYS), hint };
+  const period = keep_deleted_seconds === 0 && input("Keep deleted versions (days)", days);
+  return formDialog({ title: `Use ${name}`, submit: "Save", action }, note, period, classField(classes));
 }
 
 /**
@@ -199,13 +212,39 @@ async function checkTier(name, refresh) {
 }
 
 /**
- * Reads the classes anew, because one of them may lead to another tier since the page has loaded.
+ * Unmaps the tier's classes and makes a change that needs this. If the change fails, maps the classes again.
  * @param {string} name
+ * @param {() => Promise<unknown>} change
  */
-async function unmapClasses(name) {
+async function withoutClasses(name, change) {
+  // A class may lead to another tier since the page has loaded.
   /** @type {{classes: StorageClass[]}} */
   const { classes } = await admin("class/list", {});
-  for (const one of classes.filter(({ tier }) => tier === name)) await admin("class/unset", { class: one.class });
+  const mapped = classes.filter(({ tier }) => tier === name);
+  try {
+    for (const one of mapped) await admin("class/unset", { class: one.class });
+    await change();
+  } catch (error) {
+    /** @type {string[]} */
+    const lost = [];
+    for (const one of mapped) {
+      const mapping = { class: one.class, tier: name, smallest_object: one.smallest_object };
+      await admin("class/set", mapping).catch(() => lost.push(one.class));
+    }
+    if (lost.length === 0) throw error;
+    throw new Error(`${sentence(messageOf(error))} Cairn could not map ${lost.join(", ")} to the tier again.`);
+  }
+}
+
+/**
+ * Refuses a tier that holds a version. It may have got one since the page has loaded.
+ * @param {string} name
+ */
+async function requireNoVersions(name) {
+  /** @type {{tiers: Tier[]}} */
+  const { tiers } = await admin("tier/list", {});
+  const versions = tiers.find((tier) => tier.name === name)?.versions;
+  if (versions) throw new Error(`The tier holds ${count(versions, "version")}. Recall it first.`);
 }
 
 /** @param {Tier} tier */
@@ -219,10 +258,7 @@ function classesNote({ classes }) {
  */
 function recallTier(tier, refresh) {
   const { name, versions, bytes } = tier;
-  const action = () =>
-    unmapClasses(name)
-      .then(() => admin("tier/recall", { name }))
-      .finally(refresh);
+  const action = () => withoutClasses(name, () => admin("tier/recall", { name })).finally(refresh);
   const text = `${count(versions, "version")} with ${size(bytes)} come back to this cluster's disks, which need room for them. The tier can be removed afterwards.`;
   return formDialog({ title: `Recall ${name}?`, submit: "Recall", action }, h("p", {}, text), classesNote(tier));
 }
@@ -235,9 +271,9 @@ function removeTier(tier, refresh) {
   const { name, unused } = tier;
   const action = async (/** @type {import("../../ui/form.js").Values} */ { give_up }) => {
     try {
-      await unmapClasses(name);
-      if (give_up) await giveUpUnused(name);
-      else await admin("tier/remove", { name }, PATIENT);
+      await requireNoVersions(name);
+      await withoutClasses(name, () => (give_up ? giveUpUnused(name) : admin("tier/remove", { name }, PATIENT)));
+      if (give_up) await admin("job/run", { name: "tiers" });
     } finally {
       await refresh();
     }
@@ -255,6 +291,7 @@ function removeTier(tier, refresh) {
 
 /** @param {string} name */
 async function giveUpUnused(name) {
+  // Unlike `tier/remove`, `tier/set` accepts a tier whose first version has arrived while the classes were unmapped.
+  await requireNoVersions(name);
   await admin("tier/set", { name, open: false, settings: { keep_deleted_seconds: 0 } }, PATIENT);
-  await admin("job/run", { name: "tiers" });
 }
