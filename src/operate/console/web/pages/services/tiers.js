@@ -172,7 +172,7 @@ function useTier({ name, state, keep_deleted_seconds }, classes, refresh) {
   };
   const note = state !== "open" && h("p", {}, "The tier takes objects again. A recall ends.");
   const hint =
-    "Deleted versions leave this tier at once, so a restored backup would lack them. Choose more than the age of the oldest backup that you would restore.";
+    "The present value is 0: deleted versions leave the tier at once, so a restored backup would lack them. Choose more than the age of the oldest backup that you would restore.";
   const days = { name: "days", type: "number", min: 0, required: true, value: String(KEEP_DELETED_DAYS), hint };
   const period = keep_deleted_seconds === 0 && input("Keep deleted versions (days)", days);
   return formDialog({ title: `Use ${name}`, submit: "Save", action }, note, period, classField(classes));
