@@ -7,6 +7,7 @@ use cairn_model::buckets::QualifiedName;
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use http::header::{RANGE, REFERER, USER_AGENT};
 use http::{HeaderValue, Method, Request, StatusCode};
+use http_body_util::{BodyExt as _, Limited};
 use serde_json::json;
 
 use crate::forward::{request, require_success};
@@ -17,6 +18,8 @@ use crate::target::Target;
 /// Parts of the condition keys whose values differ between two readers who have not signed in.
 const KEYS_OF_THE_READER: &[&str] =
     &["sourceip", "sourcevp", "referer", "useragent", "tlsversion", "currenttime", "epochtime"];
+/// Enough for one byte, and for a usual listing.
+const READ_BYTES_MAX: usize = 1 << 20;
 /// Ends the `User-Agent` of a trial, so that traces and access logs tell it from a real stranger's request.
 const MARK: &[u8] = b"cairn-console-trial";
 
@@ -30,7 +33,14 @@ pub(crate) async fn try_reading(call: &Call, target: &Target, referer: Option<He
     if let Some(referer) = referer {
         read.headers_mut().insert(REFERER, referer);
     }
-    let failure = require_success(call.visit.call(read).await).await.err();
+    let failure = match require_success(call.visit.call(read).await).await {
+        Ok(response) => {
+            // An unread answer would stand in logs and traces as broken off.
+            let _ = Limited::new(response.into_body(), READ_BYTES_MAX).collect().await;
+            None
+        }
+        Err(failure) => Some(failure),
+    };
     // An empty object has no first byte.
     let failure = failure.filter(|failure| failure.status != StatusCode::RANGE_NOT_SATISFIABLE);
     let refusal = failure.as_ref().map(|failure| failure.message.clone());
