@@ -64,10 +64,8 @@ impl UseRecorder {
             for _ in 0..KEY_USE_ATTEMPTS_MAX {
                 let Err(error) = self.write(&batch).await else { break };
                 tracing::debug!(%error, "the uses of access keys cannot be recorded");
-                tokio::select! {
-                    biased;
-                    () = self.context.tasks.shutdown_requested() => return,
-                    () = self.context.clock.sleep(KEY_USE_PAUSE) => {}
+                if self.context.clock.within(KEY_USE_PAUSE, self.context.tasks.shutdown_requested()).await.is_ok() {
+                    return;
                 }
             }
         }
