@@ -171,3 +171,24 @@ def test_a_folder_is_copied_out_of_a_bucket_that_the_user_only_reads(store, tena
     console.sees("Drop files here to upload them")
     assert names_in(tenant.s3, inbox) == ["docs/a"]
     expect(console.button("Go to key")).to_have_count(0)
+
+
+def test_the_console_asks_before_a_new_key_escapes_a_deny_or_enters_a_public_pattern(store, tenant, visit):
+    arn = f"arn:aws:s3:::{tenant.bucket}"
+    fill_bucket(tenant.s3, tenant.bucket, {"private/pay": b"secret"})
+    strangers = {"Principal": "*", "Condition": {"Null": {"s3:authType": "true"}}}
+    whole, closed = (
+        allow("s3:GetObject", f"{arn}/*", Principal="*"),
+        deny("s3:GetObject", f"{arn}/private/*", **strangers),
+    )
+    for statements, new_key, warning in [
+        ([whole, closed], "archive/pay", "A Deny of the policy may close"),
+        ([allow("s3:GetObject", f"{arn}/*.jpg", Principal="*")], "private/pay.jpg", "cannot tell whether"),
+    ]:
+        tenant.set_bucket_policy(*statements)
+        console = visit(store, object_view(tenant.bucket, "private/pay"), tenant.account)
+        transfer(console, "Rename", new_key)
+        console.sees(warning)
+        console.submit("Cancel")
+        console.sees("Nothing was changed")
+        assert stranger(store, tenant.bucket, "private/pay") == 403

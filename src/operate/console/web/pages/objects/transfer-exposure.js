@@ -3,6 +3,7 @@
 
 import { may } from "../../api/rights.js";
 import { h } from "../../lib/dom.js";
+import { statementsOf } from "../../lib/policy.js";
 import { text } from "../../lib/xml.js";
 import { confirmDialog } from "../../ui/dialog.js";
 import { check } from "../../ui/form.js";
@@ -11,7 +12,6 @@ import { readDocument } from "../buckets/document.js";
 import { PUBLIC_GROUP, readExposure, unlessTransient } from "../buckets/exposure.js";
 import { texts } from "../buckets/fields.js";
 import { otherPublicStatements, publicFolders } from "../buckets/public-statement.js";
-import { folderOf } from "./keys.js";
 import { isSameBucket } from "./transfer.js";
 
 /** @typedef {{from: string, to: string, isFolder: boolean}} Path the old and the new key of a selected item */
@@ -21,6 +21,7 @@ import { isSameBucket } from "./transfer.js";
  * @property {string[]} folders those that the switch "Make public" has opened
  * @property {boolean} hasOtherRules the policy opens further keys, and the console cannot tell which
  * @property {boolean} hasPublicAcl
+ * @property {boolean} hasDeny a `Deny` may keep some keys of the public folders closed
  */
 /** @typedef {{from: string, to: string}} MovedFolder */
 
@@ -62,12 +63,15 @@ export async function confirmExposure(change) {
  * @returns {Promise<Openings>}
  */
 async function readOpenings(bucket) {
-  if ((await readExposure(bucket)) === "private") return { folders: [], hasOtherRules: false, hasPublicAcl: false };
+  if ((await readExposure(bucket)) === "private") {
+    return { folders: [], hasOtherRules: false, hasPublicAcl: false, hasDeny: false };
+  }
   const [policy, status, acl] = await Promise.all(
     ["policy", "policyStatus", "acl"].map((name) => readDocument(bucket, name).catch(unlessTransient)),
   );
   return {
     folders: publicFolders(policy?.text ?? ""),
+    hasDeny: statementsOf(policy?.text ?? "").some((statement) => statement.Effect === "Deny"),
     hasOtherRules: policy
       ? otherPublicStatements(policy.text).length > 0
       : text(status?.root, "IsPublic").toLowerCase() === "true",
@@ -87,12 +91,12 @@ function warningsOf({ verb, source, target, paths }, before, after) {
   const opened = parts.filter(({ from, to }) => isOpen(after, to) && !isOpen(before, from));
   const opening = after.folders.filter((folder) => opened.some(({ to }) => to.startsWith(folder)));
   const closes = verb !== "Copy" && parts.some(({ from, to }) => isOpen(before, from) && !isOpen(after, to));
-  const isUnsure = isSameBucket(source, target)
-    ? after.hasOtherRules && paths.some(({ from, to }) => folderOf(from) !== folderOf(to))
-    : after.hasOtherRules || after.hasPublicAcl;
+  const mayEscapeDeny = before.hasDeny && parts.some(({ from }) => isOpen(before, from));
+  const isUnsure = after.hasOtherRules || (after.hasPublicAcl && !isSameBucket(source, target));
   return [
     opening.length > 0 && `${namesOf(opening)} is public. Everybody can read what arrives there, without signing in.`,
     closes && "The old place is public. Its public addresses stop working.",
+    mayEscapeDeny && "A Deny of the policy may close these objects at their old place. It does not follow them.",
     isUnsure && `${target} is public, at least in part. The console cannot tell whether that covers the new place.`,
   ].filter(Boolean);
 }
