@@ -56,6 +56,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
         check_oss(own_server)
     if number > 2:
         check_minio(own_server)
+        assert own_server.admin.status()["backup"]["downloaded"]
 
 
 def test_the_cluster_of_format_1_is_read_back_whole_before_its_upgrade_is_finished(own_cluster):

@@ -215,12 +215,13 @@ def kept_vault(store):
 
 def rotate_and_back_up(store):
     """Stores an earlier cluster key, on which all secrets so far depend, and objects under the new key. A single server
-    also stores a backup, and its row."""
+    also stores a backup, its row, and the time of a download."""
     store.admin.command("cluster-key", "rotate")
     for name in ("managed", "kms"):
         store.s3().put_object(Bucket="encrypted", Key=f"{name}/rotated", Body=SMALL, **ENCRYPTIONS[name])
     if store.kind == "server":
         store.admin.command("job", "run", "backup", "--wait")
+        store.admin.command("metadata", "backup", store.directory / "downloaded.backup")
 
 
 def set_rule(s3, source, destination):
