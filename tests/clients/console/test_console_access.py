@@ -317,11 +317,11 @@ def test_awkward_texts_stay_text_in_names_prefixes_questions_and_addresses(manag
     assert tenant.iam.list_policies(Scope="Local")["Policies"] == []
 
 
-def test_awkward_texts_in_the_other_dialogs_get_the_servers_refusal(visit, store):
+def test_awkward_texts_in_the_other_dialogs_get_the_servers_refusal(visit, store, bucket):
     console = visit(store, "access")
     for noun, labels, fixed in [
         ("account", ["Name", "E-mail address", "Namespace"], {}),
-        ("user", ["Name"], {"Bucket": "photos"}),
+        ("user", ["Name"], {"Bucket": bucket}),
         ("group", ["Name"], {}),
         ("role", ["Name", "Trusted user"], {}),
         ("role", ["Name", "Account id"], {"Template": "Another account"}),

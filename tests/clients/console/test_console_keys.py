@@ -8,7 +8,7 @@ from harness.accounts import Keys, admin_cli
 from harness.console import AWKWARD_TEXTS
 from harness.console_access import act, make_key, refused, show, take_secret
 from harness.console_roles import marked_role
-from harness.identity import Tenant, allow, code_of, minio_admin
+from harness.identity import Tenant, allow, code_of, minio_admin, policy
 from harness.key_terms import from_now, listed_key, new_key
 from harness.waiting import wait_until
 
@@ -49,6 +49,12 @@ def test_a_user_of_the_consoles_template_makes_disables_and_deletes_own_keys(vis
     console.page.reload()
     expect(row_of(console, keys).locator("[data-title='Last use']")).to_have_text(re.compile(r"\d\d:\d\d$"))
     console.examine("access-my-keys")
+    # The right to disable a key would also enable one that an administrator has disabled.
+    expect(console.button(f"Disable {keys.access_key}")).to_have_count(0)
+    tenant.iam.put_user_policy(
+        UserName="ann", PolicyName="state", PolicyDocument=policy(allow("iam:UpdateAccessKey", "*"))
+    )
+    console.page.reload()
     act(console, f"Disable {keys.access_key}", "Disable key")
     assert stored()["state"] == "disabled"
     act(console, f"Delete {keys.access_key}", "Delete key")

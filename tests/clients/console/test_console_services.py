@@ -263,7 +263,7 @@ def test_help_and_runbooks_are_read_in_the_console(visit, server):
     console.page.route(re.compile("/api/admin/status"), lambda route: route.fulfill(json=status))
     console.sign_in(server)
     main = console.page.get_by_role("main")
-    expect(main).to_contain_text(re.compile(r"Cairn \d+\.\d+\.\d+"))
+    expect(console.page.get_by_role("banner")).to_contain_text(re.compile(r"Cairn \d+\.\d+\.\d+"))
     expect(console.card("Health")).to_contain_text("a step outside the console")
     expect(main).not_to_contain_text("docs/")
     console.click("Read the runbook")

@@ -87,6 +87,7 @@ def test_a_manager_publishes_a_site_and_sets_a_rule_and_a_webhook(team, own_serv
     finish(ann, "I understand, save")
 
     ann.click("Make public")
+    ann.sees("without signing in")
     ann.click("Make public")
     ann.sees("A stranger can read")
     assert fetch(ann.front.locator("code").inner_text()) == (200, b"welcome")
@@ -134,6 +135,7 @@ def test_a_bucket_that_the_manuals_policy_opens_is_closed_by_the_switch(visit, t
     assert fetch(address)[0] == 200
     console = settings_of(visit, tenant)
     console.click("Make private")
+    console.sees("Share links keep working")
     console.click("Make private")
     console.sees("What strangers get")
     assert fetch(address)[0] == 403

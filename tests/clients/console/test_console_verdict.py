@@ -66,7 +66,7 @@ def test_every_kind_of_problem_has_a_runbook_that_the_manual_has_too():
     runbooks = re.findall(r'^  (\w+): \{.*?manual: "(.*?)#(.*?)"', source, re.M | re.S)
     assert kinds and sorted(kinds) == sorted(kind for kind, _, _ in runbooks)
     for _, file, section in runbooks:
-        assert f"\n## {section}\n" in (CHECKOUT / "docs/operate" / file).read_text()
+        assert {f"# {section}", f"## {section}"} & set((CHECKOUT / "docs/operate" / file).read_text().splitlines())
 
 
 def test_a_failed_or_hanging_healer_never_hides_the_status(staged):
