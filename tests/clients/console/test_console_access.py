@@ -331,5 +331,8 @@ def test_awkward_texts_in_the_other_dialogs_get_the_servers_refusal(visit, store
         console.click(f"Create {noun}")
         for text in AWKWARD_TEXTS:
             enter(console, fixed | dict.fromkeys(labels, text))
-            refused(console, f"Create {noun}", re.compile(f"^'{re.escape(text[:4])}.* is not a"))
+            # A user from MinIO may have almost any name, so a trusted user is looked up.
+            start = re.escape(text[:4])
+            unknown = f"|^There is no user '{start}" if "Trusted user" in labels else ""
+            refused(console, f"Create {noun}", re.compile(f"^'{start}.* is not a{unknown}"))
         console.submit("Cancel")

@@ -66,7 +66,7 @@ def test_a_pulled_disk_looks_dead_and_its_replacement_heals_as_heal_status_says(
     expect(tile(console, 5)).to_contain_text("Space unknown")
     wait_until(lambda: printed_count(server) == "40", "the healer has counted")
     expect(shown_count(console)).to_have_text("40")
-    expect(console.card("Health")).to_contain_text("CairnRedundancyNotRestored", **LONG)
+    expect(console.card("Health")).to_contain_text(re.compile("Low redundancy.*Read the runbook"), **LONG)
     console.examine("cluster-dead-disk")
 
     console.click("Replace disk 5")
