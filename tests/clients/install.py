@@ -73,6 +73,13 @@ CONTAINER_RUNTIME = {
     "busybox": "busybox-static",
     "openssl": "openssl",
 }
+FILE_SYSTEMS = {
+    "/sbin/mkfs.exfat": "exfatprogs",
+    "/sbin/mount.exfat-fuse": "exfat-fuse",
+    "/sbin/zpool": "zfs-fuse",  # a machine with OpenZFS has this program, and keeps its own package
+    "/usr/lib/python3/dist-packages/fusepy.py": "python3-fusepy",
+    "fusermount3": "fuse3",
+}
 COMMANDS_OF_PARTS = {
     "check": NODE,
     "bench": {**BROWSER, "rclone": "rclone"},
@@ -117,6 +124,7 @@ COMMANDS_OF_PARTS = {
         **CLIENTS,
         **BALANCERS,
         **LDAP,
+        **FILE_SYSTEMS,
         "/sbin/mkfs.btrfs": "btrfs-progs",
         "/sbin/mkfs.xfs": "xfsprogs",
         "strace": "strace",
@@ -250,7 +258,7 @@ def install_debian_packages(commands):
     subprocess.run([*privilege, *line], check=False, env=environment)
     # Debian starts each newly installed server, such as nginx on port 80. Stop them: the tests need only the programs.
     servers = [name for name in packages if name in ("haproxy", "nginx", "prometheus", "containerd", "slapd")]
-    servers += [name for name in packages if name.endswith("-server") or name == "docker-registry"]
+    servers += [name for name in packages if name.endswith("-server") or name in ("docker-registry", "zfs-fuse")]
     servers += ["postgresql"] if "postgresql-15" in packages else []
     if servers and Path("/run/systemd/system").is_dir():
         subprocess.run([*privilege, "systemctl", "disable", "--now", *servers], check=False)
