@@ -14,8 +14,8 @@
 #   make kubernetes-shell [NODES=3]   a shell in that Kubernetes, for practice
 #   make chaos [SCENARIO=x] [SEED=n] [FORM=full]   faults on real processes; the full form takes much longer
 #   make bench [ONLY=part] [PROFILE=quick]   the benchmarks, or some; ONLY=peers compares with MinIO and SeaweedFS
-#   make image [ARCH=amd64] [PROFILE=quick]   the container images, as OCI archives
-#   make package a .tar.gz and a .deb of the release binary
+#   make image [ARCH=arm64] [PROFILE=quick]   the container images, as OCI archives
+#   make package [ARCH=arm64] [PROFILE=quick]   a .tar.gz and a .deb
 
 XTASK := sh xtask/bootstrap
 
@@ -24,7 +24,7 @@ XTASK := sh xtask/bootstrap
 help:
 	@sed -n 's/^#   //p' Makefile
 
-run check fix screenshots package hadoop kubernetes:
+run check fix screenshots hadoop kubernetes:
 	@$(XTASK) $@
 
 sim sim-meta:
@@ -39,5 +39,5 @@ test test-all s3 chaos:
 bench:
 	@$(XTASK) bench $(if $(ONLY),--parts '$(ONLY)') $(if $(PROFILE),--profile $(PROFILE))
 
-image:
-	@$(XTASK) image $(if $(ARCH),--arch $(ARCH)) $(if $(PROFILE),--profile $(PROFILE))
+image package:
+	@$(XTASK) $@ $(if $(ARCH),--arch $(ARCH)) $(if $(PROFILE),--profile $(PROFILE))

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Installs the tools that some parts of the tests need, apart from Python packages: `install.py PART...`.
 
-harness/parts.py describes the parts. Without arguments, the script installs the tools of all parts but `hadoop`.
+harness/parts.py describes the parts. Without arguments, the script installs the tools of all parts that
+`make test-all` runs.
 `check` and `bench` name the tools of `make check` and `make bench`, and `peers` those of `make bench ONLY=peers`.
 Skips everything that is installed already.
 If the script cannot become root, it prints the `apt-get` command that root must run, and fails.
@@ -151,6 +152,7 @@ COMMANDS_OF_PARTS = {
         "sftp": "openssh-client",
     },
     "kubernetes": {**CONTAINER_RUNTIME, "go": "golang-go", "promtool": "prometheus"},
+    "arm64": {"qemu-aarch64-static": "qemu-user-static"},
 }
 
 
@@ -159,6 +161,8 @@ def main(parts):
     if unknown := [part for part in parts if part not in COMMANDS_OF_PARTS]:
         print(f"install: unknown part {unknown[0]}; choose from {', '.join(COMMANDS_OF_PARTS)}", file=sys.stderr)
         return 2
+    if "arm64" in parts:
+        parts = [*parts, "core", "containers"]
     commands = {command: package for part in parts for command, package in COMMANDS_OF_PARTS[part].items()}
     failed = install_debian_packages(commands)
     # Compiling mc would take too long for `core`.
@@ -439,4 +443,4 @@ def succeeds(command, directory):
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:] or [part for part in COMMANDS_OF_PARTS if part != "hadoop"]))
+    sys.exit(main(sys.argv[1:] or [part for part in COMMANDS_OF_PARTS if part not in ("hadoop", "arm64")]))

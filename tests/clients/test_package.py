@@ -6,7 +6,7 @@ import tarfile
 
 import pytest
 
-from harness.images import ARCHITECTURE, VERSION
+from harness.images import ARCHITECTURE, MACHINE, VERSION
 from harness.places import CHECKOUT, XTASK
 from harness.processes import cairn_binary, run
 
@@ -16,10 +16,11 @@ KINDS = ["tar", "deb"]
 ROLES = ["gateway", "metadata", "replicator", "server", "storage"]
 
 
-def pack(binary, cache, check=True, **variables):
+def pack(binary, cache, check=True, architecture=ARCHITECTURE, **variables):
     """Runs `xtask package` with a cache directory of its own."""
     settings = {"CARGO_MANIFEST_DIR": str(CHECKOUT / "xtask"), "XDG_CACHE_HOME": str(cache), **variables}
-    return run([XTASK, "package", "--binary", binary], {**os.environ, **settings}, check=check)
+    command = [XTASK, "package", "--arch", architecture, "--binary", binary]
+    return run(command, {**os.environ, **settings}, check=check)
 
 
 @pytest.fixture(scope="module")
@@ -86,6 +87,7 @@ def test_root_owns_every_file(packages):
 
 def test_the_deb_depends_on_the_libraries_of_the_binary(packages):
     depends = run(["dpkg-deb", "--field", packages / DEB, "Depends"]).stdout.decode()
+    assert run(["dpkg-deb", "--field", packages / DEB, "Architecture"]).stdout.decode().strip() == ARCHITECTURE
     assert "libc6 (>= " in depends and "libstdc++6 (>= " in depends
 
 
@@ -108,14 +110,23 @@ def test_the_scripts_of_the_deb_start_nothing_and_delete_nothing(packages):
 def test_a_binary_that_needs_the_build_cache_is_refused(flags, reason, tmp_path):
     run(["cc", "-shared", "-o", "librocksdb.so", "-xc", "-"], input=b"int unused;", cwd=tmp_path)
     run(["cc", "-o", "program", "-xc", "-", *flags], input=b"int main(void) { return 0; }", cwd=tmp_path)
-    done = pack(tmp_path / "program", tmp_path, check=False)
+    done = pack(tmp_path / "program", tmp_path, check=False, architecture=MACHINE)
     assert done.returncode == 1 and reason in done.stderr.decode()
     assert not (tmp_path / "cairn/package").exists()
+
+
+def test_a_binary_of_another_architecture_is_refused(tmp_path):
+    run(["cc", "-o", "program", "-xc", "-"], input=b"int main(void) { return 0; }", cwd=tmp_path)
+    program = bytearray((tmp_path / "program").read_bytes())
+    program[18:20] = (243).to_bytes(2, "little")  # EM_RISCV
+    (tmp_path / "program").write_bytes(program)
+    done = pack(tmp_path / "program", tmp_path, check=False)
+    assert done.returncode == 1 and f"is not a program for {ARCHITECTURE}" in done.stderr.decode()
 
 
 def test_a_missing_tool_is_named_with_its_package(tmp_path):
     for tool in ("readelf", "strip", "tar", "gzip", "dpkg-deb"):
         (tmp_path / tool).touch()
-    done = pack(cairn_binary(), tmp_path, check=False, PATH=str(tmp_path))
+    done = pack(cairn_binary(), tmp_path, check=False, architecture=MACHINE, PATH=str(tmp_path))
     assert done.returncode == 1
     assert "missing: dpkg-shlibdeps. Run: sudo apt-get install dpkg-dev" in done.stderr.decode()

@@ -1,6 +1,10 @@
 //! The processor architectures that Cairn is built for. Debian, Rust and GCC each have their own names for them.
 
-use anyhow::{Context, Result};
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Architecture {
@@ -38,6 +42,21 @@ impl Architecture {
             Self::Amd64 => "x86_64-linux-gnu",
             Self::Arm64 => "aarch64-linux-gnu",
         }
+    }
+
+    /// Refuses a file that is not a program for this architecture.
+    pub(crate) fn require_binary(self, path: &Path) -> Result<()> {
+        // The values of `e_machine`, which follows 18 bytes of an ELF file.
+        let machine: u16 = match self {
+            Self::Amd64 => 62,
+            Self::Arm64 => 183,
+        };
+        let mut header = Vec::new();
+        let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
+        file.take(20).read_to_end(&mut header)?;
+        let fits = header.starts_with(b"\x7fELF") && header.ends_with(&machine.to_le_bytes());
+        ensure!(fits, "{} is not a program for {}", path.display(), self.name());
+        Ok(())
     }
 
     /// Returns the command of a build tool, such as `gcc` or `strip`, for this architecture.

@@ -45,6 +45,15 @@ pub(crate) fn pytest(places: &Places, binary: &Path) -> Result<Command> {
     Ok(pytest)
 }
 
+/// Returns the command that runs pytest where the kernel starts programs for arm64 with QEMU.
+pub(crate) fn emulating_pytest(places: &Places, binary: &Path) -> Result<Command> {
+    let mut pytest = python(places, binary)?;
+    pytest
+        .args(["tests/clients/emulating.py", "python", "-m", "pytest", "--durations=10"])
+        .env("PYTHONUNBUFFERED", "1");
+    Ok(pytest)
+}
+
 /// Returns a Python command that finds the clients, the tested binary and `xtask`.
 fn python(places: &Places, binary: &Path) -> Result<Command> {
     let environment = Environment::of_tests(places);

@@ -10,7 +10,8 @@ use crate::architecture::Architecture;
 use crate::places::Places;
 use crate::rocksdb::RocksDb;
 use crate::run::Profile;
-use crate::{command, packages, zstd};
+use crate::toolchain::Toolchain;
+use crate::{command, emulator, packages, zstd};
 
 /// jemalloc is built for a page size, and aborts if the kernel's pages are larger. Kernels for arm64 use pages of 4, 16
 /// or 64 KiB, so we build for 2^16 bytes.
@@ -18,11 +19,20 @@ const ARM64_PAGE_BITS: &str = "16";
 
 /// Builds the binary and everything that it needs. Returns its path.
 pub(crate) fn binary(places: &Places, architecture: Architecture, profile: Profile) -> Result<PathBuf> {
-    packages::ensure_build()?;
     let target = architecture.rust_target();
-    let rocksdb = RocksDb::Own(architecture);
-    let mut cargo = rocksdb.cargo(places);
+    let mut cargo = cargo(places, architecture, &Toolchain::ensure(places, architecture)?)?;
     cargo.args(["build", "--locked", "--package", "cairn", "--profile", profile.name(), "--target", target]);
+    RocksDb::Own(architecture).ensure(places)?;
+    command::run(&mut cargo)?;
+    Ok(places.target.join(target).join(profile.folder()).join("cairn"))
+}
+
+/// Installs the compilers for `architecture`, and returns a cargo command that uses them. The caller adds `--target`.
+pub(crate) fn cargo(places: &Places, architecture: Architecture, toolchain: &Toolchain) -> Result<Command> {
+    packages::ensure_build()?;
+    packages::ensure_cross_tools(architecture)?;
+    let mut cargo = RocksDb::Own(architecture).cargo(places);
+    toolchain.select(&mut cargo);
     // Overrule the user's environment. The binary is stripped, and incremental builds are not reproducible.
     cargo.env("CARGO_PROFILE_RELEASE_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
     hide_folders(&mut cargo, places);
@@ -30,14 +40,13 @@ pub(crate) fn binary(places: &Places, architecture: Architecture, profile: Profi
         cargo.env_remove(packages::OWN_JEMALLOC).env("JEMALLOC_SYS_WITH_LG_PAGE", ARM64_PAGE_BITS);
     }
     if architecture != Architecture::HOST {
-        packages::ensure_cross_compiler(architecture)?;
-        let linker = format!("CARGO_TARGET_{}_LINKER", target.to_uppercase().replace('-', "_"));
-        cargo.env(linker, architecture.tool("gcc")).env_remove(packages::OWN_JEMALLOC).env_remove(zstd::USE_PKG_CONFIG);
+        let prefix = format!("CARGO_TARGET_{}", architecture.rust_target().to_uppercase().replace('-', "_"));
+        cargo.env(format!("{prefix}_LINKER"), architecture.tool("gcc"));
+        cargo.env(format!("{prefix}_RUNNER"), emulator::program(architecture));
+        cargo.env_remove(packages::OWN_JEMALLOC).env_remove(zstd::USE_PKG_CONFIG);
         cargo.env("BINDGEN_EXTRA_CLANG_ARGS", format!("--sysroot=/usr/{}", architecture.gnu_target()));
     }
-    rocksdb.ensure(places)?;
-    command::run(&mut cargo)?;
-    Ok(places.target.join(target).join(profile.folder()).join("cairn"))
+    Ok(cargo)
 }
 
 /// Keeps this machine's paths out of the binary. Otherwise the messages of panics and assertions would contain them.
@@ -49,10 +58,4 @@ fn hide_folders(cargo: &mut Command, places: &Places) {
     // Leave the checkout out of the C flags. It has no C sources, and a space in its path would split the flag in two.
     let for_c: Vec<_> = pairs[1..].iter().map(|pair| format!("-ffile-prefix-map={pair}")).collect();
     cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f")).env("CFLAGS", for_c.join(" "));
-}
-
-/// Returns the folder of the Rust toolchain.
-pub(crate) fn toolchain(places: &Places) -> Result<PathBuf> {
-    let folder = command::text(Command::new("rustc").args(["--print", "sysroot"]).current_dir(&places.checkout))?;
-    Ok(folder.trim().into())
 }

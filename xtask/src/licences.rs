@@ -7,8 +7,8 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
 use crate::architecture::Architecture;
-use crate::compile::toolchain;
 use crate::places::Places;
+use crate::toolchain::Toolchain;
 use crate::tree::{Entry, Tree, list, read};
 
 const FILE_PREFIXES: [&str; 5] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE"];
@@ -18,8 +18,8 @@ const DEPTH: usize = 2;
 /// Adds the licences to `folder` of the tree.
 pub(crate) fn add(tree: &mut Tree, folder: &Path, places: &Places, architecture: Architecture) -> Result<()> {
     tree.add(folder.join("LICENSE"), Entry::File(read(&places.checkout.join("LICENSE"))?));
-    let standard_library = read(&toolchain(places)?.join("share/doc/rust/COPYRIGHT-library.html"))?;
-    tree.add(folder.join("rust-standard-library.html"), Entry::File(standard_library));
+    let (standard_library, name) = Toolchain::ensure(places, architecture)?.licences();
+    tree.add(folder.join(name), Entry::File(read(&standard_library)?));
 
     let options = ["--locked", "--filter-platform", architecture.rust_target()].map(str::to_owned);
     let metadata = MetadataCommand::new().current_dir(&places.checkout).other_options(options).exec()?;

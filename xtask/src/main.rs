@@ -4,6 +4,7 @@
 //! `check` writes nothing into the checkout, and only `fix` edits sources. Everything that is downloaded or built goes
 //! to the user's cache ([`places`]), never into the checkout.
 
+mod apt;
 mod architecture;
 mod bench;
 mod check;
@@ -11,6 +12,7 @@ mod checks;
 mod clients;
 mod command;
 mod compile;
+mod emulator;
 mod image;
 mod licences;
 mod package;
@@ -25,6 +27,7 @@ mod simulate;
 mod stage;
 mod tally;
 mod test;
+mod toolchain;
 mod tree;
 mod zstd;
 
@@ -53,7 +56,7 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   chaos [--scenario X] [--seed N]  run the fault tests, on real processes; `--form full` runs their long form
   bench [--parts PART,…] [ARGS]    run the benchmarks, or some; takes --profile; ARGS go to one part, or `table`
   image [--arch A] [--profile P]   build the container images
-  package [--binary FILE]          build a .tar.gz and a .deb of the release binary
+  package [--arch A] [--profile P] build a .tar.gz and a .deb; `--binary FILE` packs a binary that exists already
   pack ARCH BINARY FOLDER          make the images from a binary that exists already
   rocksdb                          build RocksDB into the user's cache, unless it is there
   deps                             run the layer check only";

@@ -1,5 +1,4 @@
-//! `make package`: builds a `.tar.gz` and a `.deb` for this machine's architecture, without root
-//! (`docs/start/install.md`).
+//! `make package`: builds a `.tar.gz` and a `.deb`, without root (`docs/start/install.md`).
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,11 +6,12 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::apt::Apt;
 use crate::architecture::Architecture;
 use crate::places::Places;
 use crate::run::Profile;
 use crate::tree::{Entry, Tree, list, make_empty, read};
-use crate::{command, compile, licences};
+use crate::{command, compile, emulator, licences, packages};
 
 /// All crates of the workspace have the same version.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -26,6 +26,9 @@ const TOOLS: [(&str, &str); 6] = [
     ("dpkg-shlibdeps", "dpkg-dev"),
 ];
 
+/// The packages of the shared libraries that the binary may need.
+const LIBRARIES: [&str; 3] = ["libc6", "libgcc-s1", "libstdc++6"];
+
 /// The path of the binary in the units of `deploy/systemd`.
 const BINARY_IN_UNITS: &str = "/usr/local/bin/cairn";
 
@@ -38,24 +41,32 @@ struct Layout {
     zsh_completions: &'static str,
 }
 
-/// Compiles the release binary, or takes the one that `--binary` names, and writes both packages into the cache.
+/// Compiles the binary, or takes the one that `--binary` names, and writes both packages into the cache.
 pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
-    let given = match arguments {
-        [] => None,
-        [flag, path] if flag == "--binary" => Some(PathBuf::from(path)),
-        _ => bail!("usage: xtask package [--binary FILE]"),
-    };
+    let mut architecture = Architecture::HOST;
+    let mut profile = Profile::Release;
+    let mut given = None;
+    for option in arguments.chunks(2) {
+        match option {
+            [flag, name] if flag == "--arch" => architecture = Architecture::parse(name)?,
+            [flag, name] if flag == "--profile" => profile = Profile::parse(name)?,
+            [flag, path] if flag == "--binary" => given = Some(PathBuf::from(path)),
+            _ => bail!("usage: xtask package [--arch amd64|arm64] [--profile release|quick] [--binary FILE]"),
+        }
+    }
     // Look for the tools first, so that a missing one is noticed before the long compilation.
+    packages::ensure_cross_tools(architecture)?;
     require_tools()?;
-    let binary = given.map_or_else(|| compile::binary(places, Architecture::HOST, Profile::Release), Ok)?;
+    let binary = given.map_or_else(|| compile::binary(places, architecture, profile), Ok)?;
+    architecture.require_binary(&binary)?;
     require_standalone(&binary)?;
 
     let folder = places.cache.join("package");
-    let scratch = folder.join("scratch");
+    let scratch = folder.join(format!("scratch-{}", architecture.name()));
     make_empty(&scratch)?;
     let stripped = scratch.join("cairn");
-    command::run(Command::new("strip").arg("-o").arg(&stripped).arg(&binary))?;
-    let job = Job { places, binary: &stripped, scratch: &scratch };
+    command::run(Command::new(architecture.tool("strip")).arg("-o").arg(&stripped).arg(&binary))?;
+    let job = Job { places, architecture, binary: &stripped, scratch: &scratch };
     for finished in [job.write_tarball()?, job.write_deb()?] {
         let package = folder.join(finished.strip_prefix(&scratch)?);
         fs::rename(&finished, &package).with_context(|| format!("cannot write {}", package.display()))?;
@@ -92,6 +103,7 @@ fn require_standalone(binary: &Path) -> Result<()> {
 
 struct Job<'a> {
     places: &'a Places,
+    architecture: Architecture,
     /// The stripped binary.
     binary: &'a Path,
     scratch: &'a Path,
@@ -100,7 +112,7 @@ struct Job<'a> {
 impl Job<'_> {
     /// Writes an archive with one folder, whose content belongs into `/usr/local`. Returns its path.
     fn write_tarball(&self) -> Result<PathBuf> {
-        let name = format!("cairn-{VERSION}-linux-{}", Architecture::HOST.name());
+        let name = format!("cairn-{VERSION}-linux-{}", self.architecture.name());
         let layout = Layout {
             folder: PathBuf::from(&name),
             installed_binary: BINARY_IN_UNITS,
@@ -126,7 +138,7 @@ impl Job<'_> {
         }
         let root = self.scratch.join("deb");
         tree.write_folder(&root)?;
-        let package = self.scratch.join(format!("cairn_{VERSION}_{}.deb", Architecture::HOST.name()));
+        let package = self.scratch.join(format!("cairn_{VERSION}_{}.deb", self.architecture.name()));
         let mut dpkg = Command::new("dpkg-deb");
         // The default, xz, would take several times as long as gzip.
         command::output(dpkg.args(["--root-owner-group", "-Zgzip", "-z6", "--build"]).arg(&root).arg(&package))?;
@@ -148,16 +160,17 @@ impl Job<'_> {
             ("zsh", &format!("zsh/{}/_cairn", layout.zsh_completions)),
             ("fish", "fish/vendor_completions.d/cairn.fish"),
         ] {
-            let script = command::output(Command::new(self.binary).args(["completions", shell]))?;
+            let script =
+                command::output(emulator::command(self.architecture, self.binary).args(["completions", shell]))?;
             tree.add(folder.join("share").join(path), Entry::File(script));
         }
-        licences::add(&mut tree, &folder.join("share/doc/cairn"), self.places, Architecture::HOST)?;
+        licences::add(&mut tree, &folder.join("share/doc/cairn"), self.places, self.architecture)?;
         Ok(tree)
     }
 
     /// Returns the description of the Debian package. It depends on `passwd` because `postinst` calls `useradd`.
     fn control(&self, files: &Tree) -> Result<String> {
-        let (architecture, libraries) = (Architecture::HOST.name(), self.library_packages()?);
+        let (architecture, libraries) = (self.architecture.name(), self.library_packages()?);
         let kibibytes = files.bytes().div_ceil(1024);
         Ok(format!(
             "\
@@ -185,8 +198,26 @@ Description: S3-compatible object storage as a cluster
         fs::write(self.scratch.join("debian/control"), "")?;
         let binary = folder.join("cairn");
         fs::copy(self.binary, &binary)?;
-        let said = command::text(Command::new("dpkg-shlibdeps").arg("-O").arg(&binary).current_dir(self.scratch))?;
+        let mut search = Command::new("dpkg-shlibdeps");
+        if self.architecture != Architecture::HOST {
+            search.env("DEB_HOST_ARCH", self.architecture.name()).env("CC", self.architecture.tool("gcc"));
+            search.args(self.unpack_libraries()?.iter().map(|folder| format!("-S{}", folder.display())));
+        }
+        let said = command::text(search.arg("-O").arg(&binary).current_dir(self.scratch))?;
         let packages = said.lines().find_map(|line| line.strip_prefix("shlibs:Depends="));
         Ok(packages.context("dpkg-shlibdeps has found no libraries in the binary")?.to_owned())
+    }
+
+    /// Unpacks the libraries of another architecture with their lists of symbols, and returns their folders. The cross
+    /// compiler's own libraries lack these lists, so the package would accept any version of `libstdc++6`.
+    fn unpack_libraries(&self) -> Result<Vec<PathBuf>> {
+        let apt = Apt::update(self.scratch, self.architecture)?;
+        let unpack = |package: &str| {
+            let folder = Path::new("debian").join(package);
+            let mut dpkg = Command::new("dpkg-deb");
+            command::run(dpkg.arg("--raw-extract").arg(apt.download(package)?).arg(&folder).current_dir(self.scratch))?;
+            Ok(folder)
+        };
+        LIBRARIES.into_iter().map(unpack).collect()
     }
 }

@@ -8,13 +8,13 @@ use anyhow::{Result, bail};
 
 use crate::architecture::Architecture;
 use crate::command::{is_installed, run, succeeds};
-use crate::zstd;
+use crate::{emulator, zstd};
 
 /// A tool or library that must be installed, and the packages that contain it.
-struct Need {
-    name: &'static str,
+struct Need<'a> {
+    name: &'a str,
     is_met: bool,
-    packages: &'static [&'static str],
+    packages: &'a [&'a str],
 }
 
 /// Environment variable with the path of a prebuilt jemalloc. If it is set, `tikv-jemalloc-sys` links that library
@@ -44,12 +44,21 @@ pub(crate) fn ensure_build() -> Result<()> {
     ])
 }
 
-pub(crate) fn ensure_cross_compiler(architecture: Architecture) -> Result<()> {
-    let packages = match architecture {
-        Architecture::Amd64 => &["crossbuild-essential-amd64"],
-        Architecture::Arm64 => &["crossbuild-essential-arm64"],
-    };
-    install(&[Need { name: "a cross compiler", is_met: is_installed(&architecture.tool("g++")), packages }])
+/// Installs the compilers and the emulator for an architecture, unless it is this machine's.
+pub(crate) fn ensure_cross_tools(architecture: Architecture) -> Result<()> {
+    if architecture == Architecture::HOST {
+        return Ok(());
+    }
+    let compilers = format!("crossbuild-essential-{}", architecture.name());
+    install(&[
+        Need { name: "a cross compiler", is_met: is_installed(&architecture.tool("g++")), packages: &[&compilers] },
+        Need { name: "QEMU", is_met: is_installed(emulator::program(architecture)), packages: &["qemu-user-static"] },
+    ])
+}
+
+pub(crate) fn ensure_package(name: &str) -> Result<()> {
+    let status = Command::new("dpkg-query").args(["--show", "--showformat=${db:Status-Status}", name]).output()?;
+    install(&[Need { name, is_met: status.stdout == b"installed", packages: &[name] }])
 }
 
 /// Returns the variable that makes a build link the distribution's jemalloc. Returns `None` if that library is missing,
@@ -107,8 +116,8 @@ fn has_headers(directory: &Path) -> bool {
     versions.flatten().any(|version| version.path().join("include/stddef.h").is_file())
 }
 
-fn install(needs: &[Need]) -> Result<()> {
-    let missing: Vec<&Need> = needs.iter().filter(|need| !need.is_met).collect();
+fn install(needs: &[Need<'_>]) -> Result<()> {
+    let missing: Vec<&Need<'_>> = needs.iter().filter(|need| !need.is_met).collect();
     if missing.is_empty() {
         return Ok(());
     }

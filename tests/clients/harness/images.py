@@ -13,7 +13,9 @@ from .places import CHECKOUT, XTASK
 from .processes import cairn_binary, clean_environment, run
 
 VERSION = tomllib.loads((CHECKOUT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine())
+MACHINE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine())
+# The architecture of the tested binary. It differs from the machine's in the part `arm64`.
+ARCHITECTURE = os.environ.get("CAIRN_TEST_ARCHITECTURE", MACHINE)
 
 CAIRN = f"localhost/cairn:{VERSION}"
 CAIRN_MINIO = f"localhost/cairn-minio:{VERSION}"

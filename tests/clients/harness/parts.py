@@ -1,5 +1,5 @@
 """Puts each test into exactly one part. `make test` runs the part `core`, and `make test-all` runs every part
-but `hadoop`.
+but `hadoop` and `arm64`.
 
 A new test needs no entry here: `part_by_rules` goes by its folder, marks, fixtures and parameters. The tables hold the
 exceptions. An entry is a file, `file::function` or `file::function[case]`. install.py knows each part's tools.
@@ -39,6 +39,7 @@ class Part(StrEnum):
     CONTAINERS = "containers"
     KUBERNETES = "kubernetes"
     HADOOP = "hadoop"
+    ARM64 = "arm64"
 
 
 CHAOS = CHECKOUT / "chaos"
@@ -265,6 +266,8 @@ def part_by_rules(test: pytest.Function) -> Part:
         return Part.APPS
     if test.path.is_relative_to(HADOOP):
         return Part.HADOOP
+    if "test_arm64.py" in names:
+        return Part.ARM64
     if "kubernetes" in marks:
         return Part.KUBERNETES
     if names & (NEED_IMAGES_OR_EMULATION | CONTAINER_FIXTURES):

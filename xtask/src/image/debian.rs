@@ -1,8 +1,5 @@
 //! Downloads Debian packages and unpacks them in the user's cache. The container images take files from these packages.
 //!
-//! apt uses this machine's package sources and checks their signatures. It gets a state folder of its own, so it needs
-//! no root and can fetch packages for another architecture.
-//!
 //! # Crash
 //! The file `stamp` marks a complete download. It is written last, so an interrupted download is repeated.
 
@@ -13,6 +10,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
+use crate::apt::{self, Apt};
 use crate::architecture::Architecture;
 use crate::command;
 use crate::places::Places;
@@ -110,59 +108,22 @@ impl Debian {
 
     fn download(&self) -> Result<()> {
         make_empty(&self.folder)?;
-        for name in ["apt/lists/partial", "packages", "scratch"] {
-            fs::create_dir_all(self.folder.join(name))?;
+        fs::create_dir_all(self.scratch())?;
+        let apt = Apt::update(&self.folder, self.architecture)?;
+        let root = self.folder.join("root");
+        for package in [PROGRAM_PACKAGES, SHELL_PACKAGES].concat() {
+            apt.unpack(package, &root)?;
         }
-        fs::write(self.folder.join("apt/config"), self.apt_config())?;
-        command::run(self.apt().args(["update", "--error-on=any"]))?;
-        self.fetch(&[PROGRAM_PACKAGES, SHELL_PACKAGES].concat())?;
         // The documentation folder of `libgcc-s1`, which has its licence, is a link into another package. That
         // package's name contains a version, such as gcc-12-base, so read the name from the link.
-        let gcc_base = fs::read_link(self.folder.join("root/usr/share/doc/libgcc-s1"))?;
-        self.fetch(&[&gcc_base.to_string_lossy()])?;
-        Ok(fs::remove_dir_all(self.folder.join("apt"))?)
-    }
-
-    fn fetch(&self, packages: &[&str]) -> Result<()> {
-        command::run(self.apt().arg("download").args(packages).current_dir(self.folder.join("packages")))?;
-        packages.iter().try_for_each(|package| {
-            let mut unpack = Command::new("dpkg-deb");
-            command::run(unpack.arg("--extract").arg(self.archive(package)?).arg(self.folder.join("root")))
-        })
-    }
-
-    fn apt(&self) -> Command {
-        let mut apt = Command::new("apt-get");
-        apt.args(["-qq", "--config-file"]).arg(self.folder.join("apt/config"));
-        apt
-    }
-
-    /// Returns settings that keep apt away from this machine's own package lists and hooks.
-    fn apt_config(&self) -> String {
-        let (folder, architecture) = (self.folder.display(), self.architecture.name());
-        format!(
-            r#"
-#clear APT::Update;
-#clear APT::Architectures;
-APT::Architecture "{architecture}";
-APT::Architectures {{ "{architecture}"; }};
-Acquire::Languages "none";
-Dir::Cache "{folder}/apt";
-Dir::State "{folder}/apt";
-Dir::State::status "/dev/null";
-"#
-        )
+        let gcc_base = fs::read_link(root.join("usr/share/doc/libgcc-s1"))?;
+        apt.unpack(&gcc_base.to_string_lossy(), &root)?;
+        apt.close()
     }
 
     fn description(&self, package: &str) -> Result<Vec<u8>> {
-        command::output(Command::new("dpkg-deb").arg("--field").arg(self.archive(package)?))
-    }
-
-    fn archive(&self, package: &str) -> Result<PathBuf> {
-        let prefix = format!("{package}_");
-        let is_wanted = |path: &PathBuf| path.file_name().unwrap_or_default().to_string_lossy().starts_with(&prefix);
-        let found = list(&self.folder.join("packages"))?.into_iter().find(is_wanted);
-        found.with_context(|| format!("apt did not download {package}"))
+        let archive = apt::archive(&self.folder.join("packages"), package)?;
+        command::output(Command::new("dpkg-deb").arg("--field").arg(archive))
     }
 }
 

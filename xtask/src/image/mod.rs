@@ -17,10 +17,10 @@ use self::contents::Image;
 use self::debian::{Debian, Download};
 use self::oci::{Compression, Layer};
 use crate::architecture::Architecture;
-use crate::compile;
-use crate::licences;
 use crate::places::Places;
 use crate::run::Profile;
+use crate::toolchain::Toolchain;
+use crate::{compile, licences, packages};
 
 /// Compiles Cairn and packs both images, by default for each architecture whose Rust target is installed.
 pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
@@ -46,16 +46,18 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
 pub(crate) fn pack(places: &Places, arguments: &[String]) -> Result<()> {
     let [architecture, binary, folder] = arguments else { bail!("usage: xtask pack amd64|arm64 BINARY FOLDER") };
     let architecture = Architecture::parse(architecture)?;
+    architecture.require_binary(Path::new(binary))?;
+    packages::ensure_cross_tools(architecture)?;
     let job = Job { places, architecture, binary: Path::new(binary), compression: Compression::None };
     job.write_archives(Path::new(folder))
 }
 
 fn installed_architectures(places: &Places) -> Result<Vec<Architecture>> {
-    let targets = compile::toolchain(places)?.join("lib/rustlib");
+    let toolchain = Toolchain::pinned(places)?;
     let (installed, missing): (Vec<_>, Vec<_>) =
-        Architecture::ALL.into_iter().partition(|architecture| targets.join(architecture.rust_target()).is_dir());
+        Architecture::ALL.into_iter().partition(|architecture| toolchain.has(*architecture));
     for architecture in missing {
-        println!("skipping {}: it needs `rustup target add {}`", architecture.name(), architecture.rust_target());
+        println!("skipping {0}: `make image ARCH={0}` installs its compilers", architecture.name());
     }
     Ok(installed)
 }

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use super::part::Part;
 use super::previous_release;
@@ -34,7 +34,11 @@ pub(super) struct Built {
 
 impl Built {
     pub(super) fn binary_for(&self, part: Part) -> PathBuf {
-        self.folder.join(if self.needs_second_binary(part) { "self-contained/cairn" } else { "cairn" })
+        self.folder.join(match part {
+            Part::Arm64 => "arm64/cairn",
+            _ if self.needs_second_binary(part) => "self-contained/cairn",
+            _ => "cairn",
+        })
     }
 
     fn needs_second_binary(&self, part: Part) -> bool {
@@ -42,9 +46,15 @@ impl Built {
     }
 
     fn compile(&self, places: &Places, parts: &[Part], stages: &mut Stages) -> Result<()> {
-        if let Some(&part) = parts.iter().find(|&&part| part != Part::Rustdoc && !self.needs_second_binary(part)) {
+        // The part `arm64` also needs this machine's binary, which opens the data that the emulated one has written.
+        if parts.iter().any(|&part| part != Part::Rustdoc && !self.needs_second_binary(part)) {
             stages.run("build", || self.rocksdb.build(places, &[&["build"], &TARGETS[..]].concat()))?;
-            copy(&places.target.join(Profile::Dev.folder()).join("cairn"), &self.binary_for(part))?;
+            copy(&places.target.join(Profile::Dev.folder()).join("cairn"), &self.binary_for(Part::Core))?;
+        }
+        if parts.contains(&Part::Arm64) {
+            let binary =
+                stages.run("build for arm64", || compile::binary(places, Architecture::Arm64, Profile::Dev))?;
+            copy(&binary, &self.binary_for(Part::Arm64))?;
         }
         if let Some(&part) = parts.iter().find(|&&part| self.needs_second_binary(part)) {
             let binary =
@@ -56,6 +66,10 @@ impl Built {
 }
 
 pub(super) fn prepare(places: &Places, parts: &[Part], stages: &mut Stages) -> Result<Built> {
+    ensure!(
+        Architecture::HOST != Architecture::Arm64 || !parts.contains(&Part::Arm64),
+        "the part arm64 emulates arm64 on an amd64 machine. On this machine, all other parts test arm64"
+    );
     let rocksdb = stages.run("system packages", || {
         packages::ensure_build()?;
         packages::ensure_python()?;

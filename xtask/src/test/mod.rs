@@ -3,6 +3,7 @@
 //! Each command ends with the time of its stages, the slowest tests, and one last line with the total. That line is
 //! printed even if a stage before the tests fails.
 
+mod arm64;
 mod binaries;
 mod part;
 mod plan;

@@ -24,6 +24,8 @@ pub(super) enum Part {
     Kubernetes,
     /// Downloads over 1 GB, so it is not in `ALL`. Only `make hadoop` runs it.
     Hadoop,
+    /// Compiles everything once more and runs it under emulation, so it is not in `ALL` either.
+    Arm64,
 }
 
 impl Part {
@@ -48,8 +50,10 @@ impl Part {
     ];
 
     pub(super) fn parse(name: &str) -> Result<Self> {
-        let known = Self::ALL.into_iter().find(|part| part.name() == name);
-        known.with_context(|| format!("unknown part {name:?}: choose from {}", Self::ALL.map(Self::name).join(", ")))
+        let parts = [&Self::ALL[..], &[Self::Arm64]].concat();
+        let names: Vec<&str> = parts.iter().map(|part| part.name()).collect();
+        let known = parts.into_iter().find(|part| part.name() == name);
+        known.with_context(|| format!("unknown part {name:?}: choose from {}", names.join(", ")))
     }
 
     pub(super) fn name(self) -> &'static str {
@@ -72,6 +76,7 @@ impl Part {
             Self::Containers => "containers",
             Self::Kubernetes => "kubernetes",
             Self::Hadoop => "hadoop",
+            Self::Arm64 => "arm64",
         }
     }
 

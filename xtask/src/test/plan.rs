@@ -85,6 +85,12 @@ mod tests {
     }
 
     #[test]
+    fn the_part_arm64_runs_only_when_it_is_named() {
+        assert!(!plan("--seed 7").unwrap().parts.contains(&Part::Arm64));
+        assert_eq!(plan("--only arm64").unwrap().parts, [Part::Arm64]);
+    }
+
+    #[test]
     fn a_misspelt_part_is_refused_with_the_names_of_all_parts() {
         let error = plan("--only kubernets").unwrap_err().to_string();
         assert!(error.contains("\"kubernets\"") && error.contains("containers, kubernetes"), "{error}");

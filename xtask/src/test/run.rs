@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use super::binaries::{self, Built, TARGETS};
 use super::part::Part;
 use super::plan::{Depth, Form, Plan};
-use super::previous_release;
+use super::{arm64, previous_release};
 use crate::places::Places;
 use crate::stage::Stages;
 use crate::tally::{Runner, Tally, Timing};
@@ -80,6 +80,7 @@ impl<'a> Run<'a> {
                 _ if built.without_tools.contains(&part) => self.fail(part.name(), "its tools could not be installed"),
                 Part::Rust => self.rust_tests(&built)?,
                 Part::Rustdoc => self.check_as_test(part.name(), check::documentation),
+                Part::Arm64 => self.emulated_tests(&built)?,
                 _ => self.expecting_tests(part.name(), |run| run.python_tests(&built, part))?,
             }
         }
@@ -158,6 +159,20 @@ impl<'a> Run<'a> {
         self.stage(part.name(), together.args(in_workers), Runner::Pytest)?;
         let mut alone = self.pytest(built, part, Some(ALONE))?;
         self.stage(&format!("{}, load tests", part.name()), &mut alone, Runner::Pytest)
+    }
+
+    fn emulated_tests(&mut self, built: &Built) -> Result<()> {
+        if self.plan.scenario.is_none() {
+            for (name, mut vectors) in arm64::golden_vectors(self.places)? {
+                self.rust_stage(&name, &mut vectors)?;
+            }
+        }
+        for (name, mut pytest) in arm64::client_tests(self.places, built)? {
+            pytest.args(["--seed", &self.plan.seed.to_string()]);
+            pytest.args(self.plan.scenario.iter().flat_map(|names| ["-k", names]));
+            self.expecting_tests(&name, |run| run.stage(&name, &mut pytest, Runner::Pytest))?;
+        }
+        Ok(())
     }
 
     /// Returns the command for the tests of `part` whose marks fit the expression `marks`.

@@ -1,0 +1,76 @@
+//! The stages of the part `arm64`, which runs under QEMU (`docs/internals/testing.md#arm64`).
+
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::binaries::Built;
+use super::part::Part;
+use crate::architecture::Architecture::Arm64;
+use crate::places::Places;
+use crate::toolchain::Toolchain;
+use crate::{clients, compile, emulator};
+
+/// A processor as QEMU names it, and the page size of its kernel.
+#[derive(Clone, Copy)]
+struct Machine {
+    processor: &'static str,
+    page_bytes: u32,
+}
+
+/// The core of a Graviton 2, with the largest pages that Linux offers.
+const SERVER: Machine = Machine { processor: "neoverse-n1", page_bytes: 64 << 10 };
+/// An ARMv8.0 core, the oldest that Cairn supports.
+const BOARD: Machine = Machine { processor: "cortex-a53", page_bytes: 4 << 10 };
+/// Has every extension that QEMU knows. CRCs and SHA-512 take other paths there, as on a Graviton 3 or Apple's chips.
+const NEWEST: Machine = Machine { processor: "max", page_bytes: 16 << 10 };
+
+/// The arguments of `cargo test` for the tests that compare results with known values.
+const CODECS: &str = "--package cairn-erasure --package cairn-md5 --package cairn-encryption";
+const CHECKSUMS: &str = "--package cairn-types --package cairn-s3 -- digest:: checksum:: auth::tests::examples";
+
+/// The data of every release, data that moves between the architectures, and the packages and images.
+const FILES: [&str; 5] = ["test_kept_data.py", "test_format_0.py", "test_arm64.py", "test_package.py", "test_image.py"];
+
+impl Machine {
+    fn stage(self, subject: &str, mut command: Command) -> (String, Command) {
+        command.envs([emulator::libraries(Arm64)]);
+        command.env("QEMU_CPU", self.processor).env("QEMU_PAGESIZE", self.page_bytes.to_string());
+        (format!("arm64, {subject}, {} with pages of {} KiB", self.processor, self.page_bytes >> 10), command)
+    }
+}
+
+/// Returns the stages of Rust tests with their names. The last one shows that Debian's Rust, the fallback of a cross
+/// build, works too.
+pub(super) fn golden_vectors(places: &Places) -> Result<Vec<(String, Command)>> {
+    let cargo_test = |toolchain: &Toolchain, selection: &str| -> Result<Command> {
+        let mut cargo = compile::cargo(places, Arm64, toolchain)?;
+        cargo.args(["test", "--locked", "--no-fail-fast", "--lib", "--target", Arm64.rust_target()]);
+        cargo.args(selection.split(' '));
+        Ok(cargo)
+    };
+    let usual = Toolchain::ensure(places, Arm64)?;
+    let mut stages = Vec::new();
+    for machine in [SERVER, BOARD, NEWEST] {
+        stages.push(machine.stage("codecs", cargo_test(&usual, CODECS)?));
+        stages.push(machine.stage("checksums", cargo_test(&usual, CHECKSUMS)?));
+    }
+    let debians = Toolchain::debian(places, Arm64)?;
+    stages.push(BOARD.stage("Debian's Rust", cargo_test(&debians, "--package cairn-md5")?));
+    Ok(stages)
+}
+
+/// Returns the stages of Python tests with their names.
+pub(super) fn client_tests(places: &Places, built: &Built) -> Result<Vec<(String, Command)>> {
+    let pytest = |selection: &[&str]| -> Result<Command> {
+        let mut pytest = clients::emulating_pytest(places, &built.binary_for(Part::Arm64))?;
+        pytest.env("CAIRN_NATIVE_BIN", built.binary_for(Part::Core)).env("CAIRN_TEST_ARCHITECTURE", Arm64.name());
+        pytest.args(["--numprocesses", &Part::Arm64.workers().to_string(), "--dist", "loadgroup"]).args(selection);
+        Ok(pytest)
+    };
+    let files = FILES.map(|name| format!("tests/clients/{name}"));
+    Ok(vec![
+        BOARD.stage("kept data and packages", pytest(&files.each_ref().map(String::as_str))?),
+        SERVER.stage("core", pytest(&["--part", Part::Core.name(), "--part", Part::Arm64.name()])?),
+    ])
+}
