@@ -2,6 +2,7 @@
 
 mod every_loss;
 mod golden;
+mod kernels;
 mod layouts;
 mod naive;
 mod random_blobs;

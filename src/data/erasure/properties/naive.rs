@@ -61,7 +61,7 @@ fn power(base: u8, exponent: usize) -> u8 {
 }
 
 /// Multiplies polynomials without carry, modulo x⁸ + x⁴ + x³ + x² + 1 (0x11D).
-fn mul(mut a: u8, mut b: u8) -> u8 {
+pub(super) fn mul(mut a: u8, mut b: u8) -> u8 {
     let mut product = 0;
     while b != 0 {
         if b & 1 != 0 {

@@ -16,6 +16,8 @@
 mod body_checksum;
 mod choice;
 mod hasher;
+#[cfg(test)]
+mod long_inputs;
 mod md5;
 mod object_checksum;
 mod sha256;
