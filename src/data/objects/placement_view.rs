@@ -27,7 +27,8 @@ pub(crate) struct PlacementView {
     known: RwLock<Option<(Epoch, Arc<PlacementTable>)>>,
     /// When the last successful lookup began. `known` has every change of the map from before that time.
     looked_up: RwLock<Option<Instant>>,
-    /// Number of lookups that have begun.
+    /// Number of lookups that have begun. It is read without the lock, and uses `SeqCst`: with an old value, a caller
+    /// would accept a lookup that began before its call.
     begun: AtomicU64,
     /// The last lookup that has ended. Locked while the next one runs.
     last: tokio::sync::Mutex<Lookup>,
@@ -149,7 +150,7 @@ impl PlacementView {
         context: &Context,
         enough: impl Fn(&PlacementTable) -> bool,
     ) -> Result<Arc<PlacementTable>, MetadataError> {
-        let begun = self.begun.load(Ordering::Relaxed);
+        let begun = self.begun.load(Ordering::SeqCst);
         let mut last = self.last.lock().await;
         if let Some(known) = self.known().filter(|known| enough(known)) {
             return Ok(known);
@@ -157,7 +158,7 @@ impl PlacementView {
         // If a lookup began and ended while this call waited for the lock, its result is fresh enough. Otherwise start
         // one.
         if last.number <= begun {
-            let number = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
+            let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
             let began = context.clock.now();
             let result = self.look_up(context).await;
             if result.is_ok() {

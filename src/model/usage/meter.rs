@@ -61,7 +61,8 @@ impl Tally {
 
     #[inline]
     pub fn add(&self, count: UsageCount, amount: u64) {
-        self.counter(count).fetch_add(amount, Ordering::Relaxed);
+        // `Release` here and `Acquire` in `take`, so that a count is never sent without the account named before it.
+        self.counter(count).fetch_add(amount, Ordering::Release);
     }
 
     #[inline]
@@ -70,7 +71,7 @@ impl Tally {
     }
 
     fn take(&self) -> CountList {
-        let counts = COUNTS.into_iter().map(|count| (count, self.counter(count).swap(0, Ordering::Relaxed)));
+        let counts = COUNTS.into_iter().map(|count| (count, self.counter(count).swap(0, Ordering::Acquire)));
         let counts = counts.filter(|(_, amount)| *amount > 0).collect();
         let (account_id, name) = self.account.get().cloned().unzip();
         CountList { counts, account_id, account_name: name.unwrap_or_default(), ..CountList::default() }

@@ -179,7 +179,9 @@ impl Crew {
     fn turns_of(&self, source: &SourceAddress) -> Arc<Turns> {
         let kind = if matches!(source, SourceAddress::Folder(_)) { "/folders" } else { "/lists" };
         let mut turns = self.turns.lock();
-        turns.retain(|_, turns| Arc::strong_count(turns) > 1 || turns.free.available_permits() < TURNS_PER_REMOTE);
+        // A worker takes its permit and then drops its `Arc`. Unlike `strong_count`, `get_mut` makes sure that we see
+        // the permit as taken if we see the `Arc` as dropped.
+        turns.retain(|_, turns| Arc::get_mut(turns).is_none() || turns.free.available_permits() < TURNS_PER_REMOTE);
         let entry = turns.entry(source.remote().unwrap_or(kind).to_owned());
         Arc::clone(entry.or_insert_with(|| Arc::new(Turns::new())))
     }
