@@ -19,7 +19,7 @@ START_SECONDS_MAX = 900
 WARMING_HEADS = 100
 RATIO_MAX = 1.02
 # Runs a command on amd64 as if Linux lacked prctl(PR_GET_AUXV). Under valgrind that call names a vDSO which is not
-# mapped, and rustix crashes on it. Without the call, rustix reads /proc/self/auxv, which valgrind corrects.
+# mapped. An earlier binary, whose rustix lacks the feature `use-libc-auxv`, crashes on it.
 WITHOUT_PR_GET_AUXV = """
 import ctypes, errno, os, struct, sys
 LOAD, EQUAL, RETURN, PRCTL, GET_AUXV, FAIL, ALLOW = 0x20, 0x15, 0x06, 157, 0x41555856, 0x50000, 0x7FFF0000
