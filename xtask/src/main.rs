@@ -19,6 +19,7 @@ mod package;
 mod packages;
 mod places;
 mod proto;
+mod publish;
 mod python;
 mod rocksdb;
 mod run;
@@ -58,6 +59,7 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   image [--arch A] [--profile P]   build the container images
   package [--arch A] [--profile P] build a .tar.gz and a .deb; `--binary FILE` packs a binary that exists already
   pack ARCH BINARY FOLDER          make the images from a binary that exists already
+  publish --to REPOSITORY          push the built images, write the files of a release; takes --tag, --source, --profile
   rocksdb                          build RocksDB into the user's cache, unless it is there
   deps                             run the layer check only";
 
@@ -96,6 +98,7 @@ fn dispatch(arguments: &[String]) -> Result<()> {
         "image" => image::build(&places, rest),
         "package" => package::build(&places, rest),
         "pack" => image::pack(&places, rest),
+        "publish" => publish::publish(&places, rest),
         "rocksdb" => RocksDb::Own(Architecture::HOST).ensure(&places),
         "deps" => checks::layers::check(&places),
         "help" | "--help" | "-h" => {

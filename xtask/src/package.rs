@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::apt::Apt;
 use crate::architecture::Architecture;
 use crate::places::Places;
+use crate::publish::Build;
 use crate::run::Profile;
 use crate::tree::{Entry, Tree, list, make_empty, read};
 use crate::{command, compile, emulator, licences, packages};
@@ -57,6 +58,7 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
     // Look for the tools first, so that a missing one is noticed before the long compilation.
     packages::ensure_cross_tools(architecture)?;
     require_tools()?;
+    let build = Build::begin(places, architecture, given.is_none().then_some(profile));
     let binary = given.map_or_else(|| compile::binary(places, architecture, profile), Ok)?;
     architecture.require_binary(&binary)?;
     require_standalone(&binary)?;
@@ -70,6 +72,7 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
     for finished in [job.write_tarball()?, job.write_deb()?] {
         let package = folder.join(finished.strip_prefix(&scratch)?);
         fs::rename(&finished, &package).with_context(|| format!("cannot write {}", package.display()))?;
+        build.record(&package, &[])?;
         let mebibytes = fs::metadata(&package)?.len() as f64 / f64::from(1 << 20);
         println!("{mebibytes:.1} MiB  {}", package.display());
     }
@@ -171,11 +174,13 @@ impl Job<'_> {
     /// Returns the description of the Debian package. It depends on `passwd` because `postinst` calls `useradd`.
     fn control(&self, files: &Tree) -> Result<String> {
         let (architecture, libraries) = (self.architecture.name(), self.library_packages()?);
+        // dpkg sorts `1.0.0~rc.1` before `1.0.0`, but `1.0.0-rc.1` after it.
+        let version = VERSION.replace('-', "~");
         let kibibytes = files.bytes().div_ceil(1024);
         Ok(format!(
             "\
 Package: cairn
-Version: {VERSION}
+Version: {version}
 Architecture: {architecture}
 Maintainer: The Cairn maintainers
 Installed-Size: {kibibytes}

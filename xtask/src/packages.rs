@@ -85,6 +85,11 @@ pub(crate) fn ensure_vips() -> Result<()> {
     }])
 }
 
+/// Installs the program that pushes images to a registry.
+pub(crate) fn ensure_skopeo() -> Result<()> {
+    install(&[Need { name: "skopeo", is_met: is_installed("skopeo"), packages: &["skopeo"] }])
+}
+
 fn has_python() -> bool {
     succeeds(Command::new("python3").args(["-c", "import venv, ensurepip"]))
 }

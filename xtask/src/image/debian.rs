@@ -121,6 +121,11 @@ impl Debian {
         apt.close()
     }
 
+    /// Returns the control file of each package.
+    pub(super) fn descriptions(&self, packages: &[&str]) -> Result<Vec<String>> {
+        packages.iter().map(|package| Ok(String::from_utf8(self.description(package)?)?)).collect()
+    }
+
     fn description(&self, package: &str) -> Result<Vec<u8>> {
         let archive = apt::archive(&self.folder.join("packages"), package)?;
         command::output(Command::new("dpkg-deb").arg("--field").arg(archive))

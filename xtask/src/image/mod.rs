@@ -14,10 +14,11 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 
 use self::contents::Image;
-use self::debian::{Debian, Download};
+use self::debian::{Debian, Download, PROGRAM_PACKAGES, SHELL_PACKAGES};
 use self::oci::{Compression, Layer};
 use crate::architecture::Architecture;
 use crate::places::Places;
+use crate::publish::Build;
 use crate::run::Profile;
 use crate::toolchain::Toolchain;
 use crate::{compile, licences, packages};
@@ -35,8 +36,9 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
     for architecture in chosen.map_or_else(|| installed_architectures(places), |chosen| Ok(vec![chosen]))? {
         // Download Debian's packages first, so that a failed download is noticed before the long compilation.
         drop(Debian::open(places, architecture, Download::Always)?);
+        let build = Build::begin(places, architecture, Some(profile));
         let binary = compile::binary(places, architecture, profile)?;
-        let job = Job { places, architecture, binary: &binary, compression: Compression::Gzip };
+        let job = Job { places, architecture, binary: &binary, compression: Compression::Gzip, build };
         job.write_archives(&places.cache.join("image"))?;
     }
     Ok(())
@@ -48,7 +50,8 @@ pub(crate) fn pack(places: &Places, arguments: &[String]) -> Result<()> {
     let architecture = Architecture::parse(architecture)?;
     architecture.require_binary(Path::new(binary))?;
     packages::ensure_cross_tools(architecture)?;
-    let job = Job { places, architecture, binary: Path::new(binary), compression: Compression::None };
+    let build = Build::begin(places, architecture, None);
+    let job = Job { places, architecture, binary: Path::new(binary), compression: Compression::None, build };
     job.write_archives(Path::new(folder))
 }
 
@@ -67,6 +70,7 @@ struct Job<'a> {
     architecture: Architecture,
     binary: &'a Path,
     compression: Compression,
+    build: Build<'a>,
 }
 
 impl Job<'_> {
@@ -82,12 +86,16 @@ impl Job<'_> {
         let shell = Layer::new(&shell, self.compression, &scratch)?;
 
         fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        for (image, layers) in [(Image::Cairn, vec![&program]), (Image::CairnMinio, vec![&program, &shell])] {
+        for (image, layers, packages) in [
+            (Image::Cairn, vec![&program], PROGRAM_PACKAGES.to_vec()),
+            (Image::CairnMinio, vec![&program, &shell], [PROGRAM_PACKAGES, SHELL_PACKAGES].concat()),
+        ] {
             let layout = oci::layout(image, self.architecture, &layers);
             let archive = folder.join(format!("{}-{}.tar", image.name(), self.architecture.name()));
             let unfinished = archive.with_extension("unfinished");
             layout.files.write_tar(&scratch, &unfinished)?;
             fs::rename(&unfinished, &archive)?;
+            self.build.record(&archive, &debian.descriptions(&packages)?)?;
             let mebibytes = fs::metadata(&archive)?.len() as f64 / f64::from(1 << 20);
             println!("{}  {mebibytes:.1} MiB  {}", layout.digest, archive.display());
         }
