@@ -44,6 +44,8 @@ PYSPARK_DIRECTORY = CACHE / "pyspark"
 LITESTREAM_DIRECTORY = CACHE / "litestream"
 PYTHON_APPS_DIRECTORY = CACHE / "apps"
 DVC_DIRECTORY = CACHE / "dvc"
+ACTIONLINT_DIRECTORY = CACHE / "actionlint"
+SBOM_DIRECTORY = CACHE / "sbom"
 # Maven Central lacks the server of Nessie 0.104.
 NESSIE_RELEASE = "0.99.0"
 NESSIE_DIRECTORY = CACHE / "nessie"
@@ -149,6 +151,12 @@ COMMANDS_OF_PARTS = {
         "/usr/sbin/dnsmasq": "dnsmasq-base",
         "qemu-x86_64": "qemu-user",
         "systemd-analyze": "systemd",
+        "docker-registry": "docker-registry",
+        "skopeo": "skopeo",
+        "shellcheck": "shellcheck",
+        "git": "git",
+        "aarch64-linux-gnu-gcc": "crossbuild-essential-arm64",
+        "x86_64-linux-gnu-gcc": "crossbuild-essential-amd64",
         "sftp": "openssh-client",
     },
     "kubernetes": {**CONTAINER_RUNTIME, "go": "golang-go", "promtool": "prometheus"},
@@ -170,6 +178,7 @@ def main(parts):
     failed += install_sdks() if "sdks" in parts else []
     failed += install_mc() + install_minio() + install_oldest_minio() if "differential" in parts else []
     failed += install_applications() if "apps" in parts else []
+    failed += install_release_checkers() if "containers" in parts else []
     failed += install_oss_sdks() if "oss" in parts else []
     if {"check", "console"} & set(parts) and shutil.which("npm"):
         failed += install_javascript(CHECKOUT / "src" / "operate" / "console", CONSOLE_NPM_DIRECTORY)
@@ -220,6 +229,15 @@ def install_applications():
     # Nessie needs a newer Java than Debian has.
     failed += install_from_conda_forge("openjdk=21", JAVA_21_DIRECTORY / "bin" / "java")
     return failed + install_nessie() + install_mc() + install_minio()
+
+
+def install_release_checkers():
+    """Installs the programs that check the workflows and the lists of components. Returns error texts."""
+    failed = install_python_packages("requirements-sbom.txt", SBOM_DIRECTORY)
+    # Without micromamba, the test of actionlint is skipped.
+    if shutil.which("micromamba"):
+        failed += install_from_conda_forge("actionlint=1.7", ACTIONLINT_DIRECTORY / "bin" / "actionlint")
+    return failed
 
 
 def install_from_conda_forge(package, program):

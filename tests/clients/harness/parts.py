@@ -141,6 +141,7 @@ NEED_IMAGES_OR_EMULATION = {
     "test_image.py",
     "test_package.py",
     "test_processors.py",
+    "test_publish.py",
     "test_systemd.py::test_systemd_finds_the_unit_valid_and_hardened",
 }
 NEED_PROMETHEUS = {

@@ -11,7 +11,7 @@ use super::verdict;
 use crate::places::Places;
 use crate::tree;
 
-const FOLDERS: &[&str] = &["docs", "deploy", "tests", "chaos", "src", "cmd", "proto", "xtask", ".ci"];
+const FOLDERS: &[&str] = &["docs", "deploy", "tests", "chaos", "src", "cmd", "proto", "xtask", ".ci", ".github"];
 
 /// Folders that tools fill.
 const SKIPPED_FOLDERS: &[&str] = &["node_modules", "target", "__pycache__"];
