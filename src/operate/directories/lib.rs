@@ -71,7 +71,8 @@ const REHEARSAL: &str = "rehearsal";
 const CLAIM: &str = "claim";
 const NODE: &str = "node";
 const ADDED: &str = "added";
-const TEST_FILE: &str = "test-write";
+/// The file of a test write, which is deleted at once.
+pub const TEST_FILE: &str = "test-write";
 
 /// The files and folders that `cairn server` uses in a data directory.
 pub const OWN_NAMES: &[&str] = &[
@@ -322,11 +323,13 @@ pub fn keep_added_directories(directory: &Path, added: &[PathBuf]) -> Result<()>
     credentials::write_private(&directory.join(ADDED), &lines)
 }
 
-/// Returns the name of one file or folder in a directory, or `None` if the directory is empty. Ignores `lost+found` and
-/// a file left over from `test_write`.
+/// Returns the name of one file or folder in a directory, or `None` if the directory is empty. Ignores `lost+found`,
+/// the snapshots of ZFS, and a file left over from `test_write`.
 pub fn first_file(directory: &Path) -> Result<Option<OsString>> {
     let mut names = files::names(directory)?;
-    Ok(names.find(|name| !name.as_ref().is_ok_and(|name| name == "lost+found" || name == TEST_FILE)).transpose()?)
+    Ok(names
+        .find(|name| !name.as_ref().is_ok_and(|name| name == "lost+found" || name == ".zfs" || name == TEST_FILE))
+        .transpose()?)
 }
 
 /// Writes a file, syncs it and deletes it.

@@ -18,13 +18,20 @@ ROOT = {"MINIO_ROOT_USER": USER, "MINIO_ROOT_PASSWORD": PASSWORD}
 
 @contextmanager
 def minio(
-    links: Path, data: str, flags: Iterable[str | Path] = (), cwd: Path | None = None, probe: str = "", **variables: str
+    links: Path,
+    data: str,
+    flags: Iterable[str | Path] = (),
+    cwd: Path | None = None,
+    probe: str = "",
+    launcher: Iterable[str] = (),
+    log: Path | None = None,
+    **variables: str,
 ) -> Iterator[str]:
     """Runs `minio server`, and yields its URL as soon as the path `probe` gets any answer."""
     address = f"127.0.0.1:{free_port()}"
     command = [links / "minio", "server", links / data, "--address", address, "--console-address", "127.0.0.1:0"]
     environment = clean_environment(HOME=str(links), **{"CAIRN_ADMIN_LISTEN": "127.0.0.1:0", **variables})
-    daemon = Daemon([*command, *flags], links / f"{data}.log", environment, cwd)
+    daemon = Daemon([*launcher, *command, *flags], log or links / f"{data}.log", environment, cwd)
     try:
         wait_until(lambda: daemon.require_running() and http_status(f"http://{address}{probe}"), "the server answers")
         yield f"http://{address}"

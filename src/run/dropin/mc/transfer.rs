@@ -267,10 +267,10 @@ pub(super) async fn download(source: Source, path: &Path, attributes: FileAttrib
     let written = source.write_to(&mut file).await;
     let saved = written.and_then(|bytes| {
         if let Some(modified) = attributes.modified {
-            file.set_modified(modified)?;
+            unless_refused(file.set_modified(modified), "time", &path)?;
         }
         if let Some(mode) = attributes.mode {
-            file.set_permissions(Permissions::from_mode(mode))?;
+            unless_refused(file.set_permissions(Permissions::from_mode(mode)), "mode", &path)?;
         }
         file.sync_all()?;
         std::fs::rename(&unfinished, &path)?;
@@ -280,6 +280,18 @@ pub(super) async fn download(source: Source, path: &Path, attributes: FileAttrib
     saved.inspect_err(|_| {
         let _ = std::fs::remove_file(&unfinished);
     })
+}
+
+/// Turns the error of a file system that does not let this user set an attribute, such as exFAT, into a warning.
+fn unless_refused(set: std::io::Result<()>, attribute: &str, path: &Path) -> std::io::Result<()> {
+    use std::io::ErrorKind::{InvalidInput, PermissionDenied, Unsupported};
+    match set {
+        Err(error) if matches!(error.kind(), PermissionDenied | Unsupported | InvalidInput) => {
+            eprintln!("mc: {} is copied without its {attribute}: {error}", path.display());
+            Ok(())
+        }
+        set => set,
+    }
 }
 
 /// Creates a folder and its missing parents. Syncs them, so that they survive a power cut.

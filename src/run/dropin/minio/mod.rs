@@ -3,6 +3,7 @@
 
 mod default_buckets;
 mod kms_key;
+mod ownership;
 mod privileges;
 mod settings;
 mod stale_uploads;

@@ -2,21 +2,21 @@
 //! files from a MinIO installation often belong to root.
 
 use std::ffi::OsStr;
-use std::fs::File;
-use std::io;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind};
 use std::os::fd::IntoRawFd as _;
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{MetadataExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use cairn_config::ServerConfig;
-use cairn_directories as directories;
-use nix::unistd::{geteuid, setgid, setgroups, setuid};
-use rustix::fs::{
-    AtFlags, Dir, Gid, MemfdFlags, Mode, OFlags, Uid, chownat, memfd_create, mkdirat, openat, readlinkat,
-};
+use cairn_directories::TEST_FILE;
+use nix::unistd::{getegid, geteuid, getgroups, setegid, seteuid, setgid, setgroups, setuid};
+use rustix::fs::{Access, AtFlags, CWD, MemfdFlags, Mode, accessat, memfd_create, mkdirat, openat, readlinkat};
 use rustix::io::Errno;
+
+use super::ownership::{HANDLE, Handover, Owner, visit_own};
 
 /// The uid and gid of Cairn's images.
 const CAIRN_ID: u32 = 65_532;
@@ -25,12 +25,6 @@ const CAIRN_ID: u32 = 65_532;
 const LINK_DEPTH_MAX: u32 = 40;
 
 const ADVICE: &str = "Start the container as a user who may write to the volume, for example with `user: \"1000\"`";
-
-#[derive(Clone, Copy)]
-struct Owner {
-    uid: u32,
-    gid: u32,
-}
 
 /// Gives the data directories to an ordinary user, and becomes that user permanently. TLS files that this user cannot
 /// read are replaced with copies in memory. Does nothing unless the process runs as root. Returns warnings for the log.
@@ -45,26 +39,15 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     let open = |path: &PathBuf| open_data(path).with_context(|| format!("cannot open {}. {ADVICE}", path.display()));
     let data = config.data.iter().map(open).collect::<Result<Vec<_>>>()?;
     let owner = owner_of(&data);
-    for (directory, path) in data.iter().zip(&config.data) {
-        hand_over(directory, owner)
-            .with_context(|| format!("cannot make {} belong to uid {}. {ADVICE}", path.display(), owner.uid))?;
+    if let Some(warning) = reason_to_stay_root(owner)? {
+        return Ok(vec![warning]);
     }
-    setgroups(&[])
-        .and_then(|()| setgid(owner.gid.into()))
-        .and_then(|()| setuid(owner.uid.into()))
-        .with_context(|| format!("cannot change from root to uid {}. {ADVICE}", owner.uid))?;
+    let cannot_change = || format!("cannot change from root to uid {}. {ADVICE}", owner.uid);
+    // Try the change first: without it, no file may get a new owner.
+    leave_groups().and_then(|()| acting_as(owner, || ())).with_context(cannot_change)?;
+    let mut warnings = hand_over_all(&data, &config.data, owner)?;
+    setgid(owner.gid.into()).and_then(|()| setuid(owner.uid.into())).with_context(cannot_change)?;
 
-    for path in &config.data {
-        File::open(path).with_context(|| {
-            format!(
-                "the server has changed from root to uid {}, and that user cannot reach {}. Let every user pass the \
-                 folders above it (chmod o+x), or choose another directory",
-                owner.uid,
-                path.display()
-            )
-        })?;
-    }
-    let mut warnings = Vec::new();
     for (file, path) in key_files.into_iter().filter(|(_, path)| File::open(path).is_err()) {
         warnings.push(format!("uid {} cannot read {}: restart after renewing this file", owner.uid, path.display()));
         *path = copy_in_memory(file)?;
@@ -72,12 +55,116 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     Ok(warnings)
 }
 
+/// Returns a warning if `owner` does not exist in the user namespace of this process, and its root is an ordinary user
+/// outside. A rootless container without subordinate ids is such a case. Fails if its root is root outside too.
+fn reason_to_stay_root(owner: Owner) -> Result<Option<String>> {
+    let (Ok(users), Ok(groups)) = (fs::read_to_string("/proc/self/uid_map"), fs::read_to_string("/proc/self/gid_map"))
+    else {
+        return Ok(None);
+    };
+    if id_outside(&users, owner.uid).is_some() && id_outside(&groups, owner.gid).is_some() {
+        return Ok(None);
+    }
+    let lack = format!("this user namespace lacks uid {} or gid {}", owner.uid, owner.gid);
+    match id_outside(&users, 0) {
+        None | Some(0) => bail!("cannot change from root, because {lack}. Map these ids. Or: {ADVICE}"),
+        Some(uid) => Ok(Some(format!("{lack}, so the server stays its root, which is uid {uid} outside of it"))),
+    }
+}
+
+/// Looks `id` up in the text of a `uid_map` or `gid_map`. Each line has a first id, its id outside, and a count.
+fn id_outside(map: &str, id: u32) -> Option<u32> {
+    map.lines().find_map(|line| {
+        let numbers: Vec<u32> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
+        let [first, outside, count] = numbers[..] else { return None };
+        outside.checked_add(id.checked_sub(first).filter(|offset| *offset < count)?)
+    })
+}
+
+/// Leaves root's supplementary groups. A user namespace may forbid the call even if there are none.
+fn leave_groups() -> nix::Result<()> {
+    if getgroups()?.is_empty() { Ok(()) } else { setgroups(&[]) }
+}
+
+/// Does `work` with the rights of `owner`, and then becomes root again.
+fn acting_as<T>(owner: Owner, work: impl FnOnce() -> T) -> nix::Result<T> {
+    let uid = geteuid();
+    let gid = getegid();
+    setegid(owner.gid.into())?;
+    let done = seteuid(owner.uid.into()).map(|()| work());
+    seteuid(uid)?;
+    setegid(gid)?;
+    done
+}
+
+/// Hands all directories over. If `owner` cannot use one of them, all files get their earlier owners back, so that the
+/// user who ran the server before still can. Returns warnings for the log.
+fn hand_over_all(data: &[File], paths: &[PathBuf], owner: Owner) -> Result<Vec<String>> {
+    let mut handover = Handover::default();
+    let each = data.iter().zip(paths).map(|(directory, path)| hand_over(&mut handover, directory, path, owner));
+    let error = match each.collect::<Result<Vec<_>>>() {
+        Ok(warnings) => return Ok(warnings.into_iter().flatten().collect()),
+        Err(error) => error,
+    };
+    for directory in data {
+        handover.take_back(directory);
+    }
+    if handover.is_undone() {
+        bail!("{error:#}. All files have the same owners as before");
+    }
+    bail!("{error:#}. Some files now belong to uid {}, and could not be given back", owner.uid)
+}
+
+/// Gives a directory of root to `owner`. If the file system refuses that, it is enough that `owner` can write there,
+/// and the result is a warning.
+fn hand_over(handover: &mut Handover, directory: &File, path: &Path, owner: Owner) -> Result<Option<String>> {
+    let uid = owner.uid;
+    let shown = path.display();
+    let given = if directory.metadata()?.uid() == 0 { handover.give(directory, owner) } else { Ok(()) };
+    let Err(refusal) = given else {
+        acting_as(owner, || File::open(path))?.with_context(|| {
+            format!(
+                "the server has changed from root to uid {uid}, and that user cannot reach {shown}. Let every user \
+                 pass the folders above it (chmod o+x), or choose another directory"
+            )
+        })?;
+        return Ok(None);
+    };
+    let refusal = format!("cannot make {shown} belong to uid {uid} (chown: {refusal})");
+    match acting_as(owner, || try_writing(directory, path))? {
+        Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => bail!(
+            "{refusal}, and that user cannot write there ({error}). Let uid {uid} write to the folder and its files, \
+             in the settings of the share or in the options of the mount (such as `uid={uid}`). Or: {ADVICE}"
+        ),
+        // The server copes with a full or failing device, and reports it.
+        Err(error) => Ok(Some(format!("{refusal}, and a test write as that user has failed: {error}"))),
+        Ok(()) => Ok(Some(format!("{refusal}. That user can write there, so the server runs as it all the same"))),
+    }
+}
+
+/// Fails unless this user can create a file in the directory and open it again, and can write Cairn's existing files.
+/// Only an attempt can tell: on a share, the owners and modes that `stat` shows need not be the ones that count.
+fn try_writing(directory: &File, path: &Path) -> io::Result<()> {
+    let reopen = |file: &Path| OpenOptions::new().read(true).write(true).open(file).map(drop);
+    let file = path.join(TEST_FILE);
+    let _ = fs::remove_file(&file);
+    OpenOptions::new().write(true).create_new(true).mode(0o600).open(&file)?;
+    reopen(&file).and(fs::remove_file(&file))?;
+    visit_own(directory, &mut |entry, name| match entry.metadata()?.file_type() {
+        kind if kind.is_file() => reopen(&path.join(name)),
+        // A test file that a crash left in such a folder would stop a journal from opening. So only ask.
+        kind if kind.is_dir() => Ok(accessat(CWD, path.join(name), Access::WRITE_OK, AtFlags::EACCESS)?),
+        _ => Ok(()),
+    })
+}
+
 /// Opens a data directory, and creates it if it is missing. Every symbolic link in the path must belong to root. The
 /// reason is that an ordinary user becomes the owner of the directory afterwards. That user could otherwise plant a
 /// link to `/usr/bin`, and so take over `/usr/bin`.
 fn open_data(path: &Path) -> io::Result<File> {
     let found = walk(File::open("/")?, &std::path::absolute(path)?, 0)?;
-    Ok(openat(found, ".", OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?.into())
+    // Take only a handle. On a share that treats root as a guest, root may not read the directory of another user.
+    if found.metadata()?.is_dir() { Ok(found) } else { Err(Errno::NOTDIR.into()) }
 }
 
 /// Follows `path` from `folder`, one name at a time. Each name is looked up through the file descriptor of its parent.
@@ -88,7 +175,7 @@ fn walk(mut folder: File, path: &Path, link_depth: u32) -> io::Result<File> {
         return Err(Errno::LOOP.into());
     }
     for name in path {
-        let open = || openat(&folder, name, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty());
+        let open = || openat(&folder, name, HANDLE, Mode::empty());
         let entry = File::from(match open() {
             Err(Errno::NOENT) if link_depth == 0 => match mkdirat(&folder, name, Mode::from_raw_mode(0o777)) {
                 Ok(()) | Err(Errno::EXIST) => open()?,
@@ -120,41 +207,6 @@ fn owner_of(data: &[File]) -> Owner {
     Owner { uid, gid: if gid == 0 { CAIRN_ID } else { gid } }
 }
 
-/// If the directory belongs to root, makes `owner` the owner of the directory and of Cairn's files there. Other files
-/// keep their owner.
-fn hand_over(directory: &File, owner: Owner) -> io::Result<()> {
-    if directory.metadata()?.uid() != 0 {
-        return Ok(());
-    }
-    for name in directories::OWN_NAMES {
-        hand_over_entry(directory, name.as_bytes(), owner)?;
-    }
-    // The directory comes last, so that the next start finishes the work after a crash.
-    fchown(directory, Some(owner.uid), Some(owner.gid))
-}
-
-/// Changes the owner of `name` and of all that it contains. Uses file descriptors instead of paths. With paths, an
-/// attacker could replace a folder with a link meanwhile, and so become the owner of files outside the volume.
-fn hand_over_entry(parent: &File, name: &[u8], owner: Owner) -> io::Result<()> {
-    match openat(parent, name, OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()) {
-        Ok(folder) => {
-            let folder = File::from(folder);
-            for entry in Dir::read_from(&folder)? {
-                let entry = entry?;
-                let inner = entry.file_name().to_bytes();
-                if !matches!(inner, b"." | b"..") {
-                    hand_over_entry(&folder, inner, owner)?;
-                }
-            }
-        }
-        Err(Errno::NOTDIR | Errno::LOOP) => {}
-        Err(Errno::NOENT) => return Ok(()),
-        Err(error) => return Err(error.into()),
-    }
-    let (uid, gid) = (Uid::from_raw(owner.uid), Gid::from_raw(owner.gid));
-    Ok(chownat(parent, name, Some(uid), Some(gid), AtFlags::SYMLINK_NOFOLLOW)?)
-}
-
 /// Returns the path of a copy that only this process can read. The copy lives until the process ends.
 fn copy_in_memory(mut file: File) -> io::Result<PathBuf> {
     let mut copy = File::from(memfd_create("tls", MemfdFlags::CLOEXEC)?);
@@ -164,31 +216,17 @@ fn copy_in_memory(mut file: File) -> io::Result<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::{self, File, Permissions};
-    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
+    use std::os::unix::fs::{MetadataExt as _, lchown, symlink};
 
-    use super::{CAIRN_ID, geteuid, hand_over_entry, open_data, owner_of};
+    use super::{CAIRN_ID, geteuid, id_outside, open_data};
 
     #[test]
-    fn a_link_that_replaces_a_folder_is_not_followed() {
-        // The set-user-id bit. Every chown clears it, even if the owner stays the same. So the test can detect a chown
-        // without running as root.
-        const SET_UID: u32 = 0o4000;
-        let top = tempfile::tempdir().unwrap();
-        let path = |name: &str| top.path().join(name);
-        for folder in [path("own"), path("outside")] {
-            fs::create_dir_all(folder.join("inner")).unwrap();
-            let file = File::create(folder.join("inner/file")).unwrap();
-            file.set_permissions(Permissions::from_mode(SET_UID | 0o700)).unwrap();
-        }
-        let opened = File::open(path("own")).unwrap();
-        let owner = owner_of(std::slice::from_ref(&opened));
-        fs::rename(path("own"), path("moved")).unwrap();
-        symlink(path("outside"), path("own")).unwrap();
-        hand_over_entry(&opened, b"inner", owner).unwrap();
-        hand_over_entry(&File::open(top.path()).unwrap(), b"own", owner).unwrap();
-        assert_eq!(path("moved/inner/file").metadata().unwrap().mode() & SET_UID, 0);
-        assert_eq!(path("outside/inner/file").metadata().unwrap().mode() & SET_UID, SET_UID);
+    fn an_id_exists_only_within_a_range_of_the_map() {
+        assert_eq!(id_outside("         0          0 4294967295\n", CAIRN_ID), Some(CAIRN_ID));
+        let rootless = "0 1000 1\n1 100000 65532\n";
+        let found = [0, 1, CAIRN_ID, CAIRN_ID + 1].map(|id| id_outside(rootless, id));
+        assert_eq!(found, [Some(1_000), Some(100_000), Some(165_531), None]);
+        assert_eq!(id_outside("", 0), None);
     }
 
     #[test]
