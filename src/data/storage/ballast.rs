@@ -23,8 +23,11 @@ pub const BALLAST_NAME: &str = "ballast";
 
 pub(crate) struct Ballast {
     directory: Arc<dyn Disk>,
-    /// Whether this process created the file. A file left by an earlier process may be incomplete, so it is recreated.
+    /// Whether this process has created the file, or has found the file of an earlier process complete.
     is_made: bool,
+    /// The largest size that the device has reported. A ZFS dataset shrinks as other datasets fill its pool, so by its
+    /// present size it may never be half full.
+    device_bytes: u64,
 }
 
 /// Returns whether a device is so full that it needs the ballast's space. The ballast must then be removed.
@@ -39,7 +42,7 @@ fn should_have_ballast(space: Space) -> bool {
 
 impl Ballast {
     pub(crate) fn new(directory: Arc<dyn Disk>) -> Self {
-        Self { directory, is_made: false }
+        Self { directory, is_made: false, device_bytes: 0 }
     }
 
     /// Creates and removes the ballast as free space changes, until shutdown. A device needs only one ballast, so all
@@ -68,22 +71,37 @@ impl Ballast {
     async fn adjust(&mut self) -> io::Result<()> {
         let directory = self.directory.as_ref();
         let space = directory.space().await?;
+        self.device_bytes = self.device_bytes.max(space.total_bytes);
         if needs_ballast(space.free_bytes) {
             self.is_made = false;
             if remove(directory).await? {
                 tracing::warn!(
                     directory = directory.label(),
                     "the device is full: a placeholder file (the ballast) was removed so that deletes still \
-                     work; free some space soon"
+                     work; free some space soon. A snapshot keeps the space of removed files in use"
                 );
             }
-        } else if !self.is_made && should_have_ballast(space) {
-            remove(directory).await?;
-            create(directory, BALLAST_BYTES).await?;
+        } else if !self.is_made && should_have_ballast(Space { total_bytes: self.device_bytes, ..space }) {
+            ensure(directory, BALLAST_BYTES).await?;
             self.is_made = true;
         }
         Ok(())
     }
+}
+
+/// Creates the ballast, unless a complete one exists. Replacing that one would cost its space for good if a snapshot
+/// holds it.
+async fn ensure(directory: &dyn Disk, bytes: u64) -> io::Result<()> {
+    let occupied = match directory.open(BALLAST_NAME).await {
+        Ok(file) => file.occupied_bytes().await?,
+        Err(_) => 0,
+    };
+    // File systems count the space of a file only roughly.
+    if occupied >= bytes - bytes / 8 {
+        return Ok(());
+    }
+    remove(directory).await?;
+    create(directory, bytes).await
 }
 
 /// Creates a ballast file that really occupies `bytes`. On some file systems, such as ZFS, allocating takes no space.
@@ -91,6 +109,8 @@ async fn create(directory: &dyn Disk, bytes: u64) -> io::Result<()> {
     let before = directory.space().await?.free_bytes;
     let file = directory.create(BALLAST_NAME, bytes).await?;
     let taken = before.saturating_sub(directory.space().await?.free_bytes);
+    // Other writers change the free space too, and ZFS counts their writes of several seconds at once.
+    let taken = taken.min(file.occupied_bytes().await?);
     if taken < bytes / 2 { fill(file.as_ref(), bytes).await } else { Ok(()) }
 }
 
@@ -118,7 +138,7 @@ mod tests {
     use cairn_runtime::sim::{SimDisk, SimWorld};
     use cairn_types::{GIB, MIB};
 
-    use super::{Ballast, create};
+    use super::{BALLAST_NAME, Ballast, create, ensure};
 
     #[test]
     fn the_ballast_occupies_space_even_where_allocating_does_not() {
@@ -128,6 +148,55 @@ mod tests {
             create(disk.mount().as_ref(), 2 * MIB).await.unwrap();
             let space = disk.mount().space().await.unwrap();
             assert_eq!(space.total_bytes - space.free_bytes, 2 * MIB);
+        });
+    }
+
+    #[test]
+    fn the_writes_of_another_program_do_not_pass_for_the_ballast() {
+        SimWorld::run(1, |_| async {
+            let disk = SimDisk::new("disk", 7);
+            disk.set_copy_on_write();
+            disk.set_capacity(GIB);
+            let directory = disk.mount();
+            let other = async {
+                assert!(
+                    directory.space().await.is_ok_and(|space| space.free_bytes == GIB),
+                    "the ballast is still empty"
+                );
+                disk.set_capacity(GIB / 2);
+            };
+            futures::future::join(create(directory.as_ref(), 2 * MIB), other).await.0.unwrap();
+            assert_eq!(directory.space().await.unwrap().free_bytes, GIB / 2 - 2 * MIB);
+        });
+    }
+
+    #[test]
+    fn only_an_incomplete_ballast_is_written_again() {
+        SimWorld::run(1, |_| async {
+            let disk = SimDisk::new("disk", 7);
+            disk.set_copy_on_write();
+            let directory = disk.mount();
+            directory.create(BALLAST_NAME, 2 * MIB).await.unwrap();
+            let content = async || {
+                ensure(directory.as_ref(), 2 * MIB).await.unwrap();
+                cairn_runtime::disk::read_file(directory.as_ref(), BALLAST_NAME).await.unwrap().slice(..32)
+            };
+            let first = content().await;
+            assert_ne!(first[..], [0; 32]);
+            assert_eq!(content().await, first);
+        });
+    }
+
+    #[test]
+    fn a_dataset_gets_a_ballast_when_other_datasets_fill_its_pool() {
+        SimWorld::run(1, |_| async {
+            let disk = SimDisk::new("disk", 7);
+            let mut ballast = Ballast::new(disk.mount());
+            for size in [8 * GIB, 2 * GIB] {
+                disk.set_capacity(size);
+                ballast.adjust().await.unwrap();
+            }
+            assert_eq!(disk.mount().space().await.unwrap().free_bytes, 2 * GIB - 320 * MIB);
         });
     }
 

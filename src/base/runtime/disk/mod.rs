@@ -86,6 +86,8 @@ pub trait File: Send + Sync + 'static {
     /// Makes all written data and the length durable (`fdatasync`).
     async fn sync(&self) -> io::Result<()>;
     async fn len(&self) -> io::Result<u64>;
+    /// Returns the space that the file takes on the device. Holes and compression make it less than the length.
+    async fn occupied_bytes(&self) -> io::Result<u64>;
     /// Truncates the file, or extends it with allocated space. Durable after [`File::sync`]. On a full device the
     /// length stays unchanged.
     async fn set_len(&self, len: u64) -> io::Result<()>;

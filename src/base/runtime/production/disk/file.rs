@@ -201,6 +201,12 @@ impl File for RealFile {
         self.run(Handles::len).await
     }
 
+    async fn occupied_bytes(&self) -> io::Result<u64> {
+        // `stat` counts blocks of 512 bytes on every file system.
+        let blocks = self.run(|handles| Ok(rustix::fs::fstat(&handles.cached)?.st_blocks)).await?;
+        Ok(u64::try_from(blocks).map_err(io::Error::other)?.saturating_mul(512))
+    }
+
     async fn set_len(&self, len: u64) -> io::Result<()> {
         self.run(move |handles| handles.set_len(len)).await
     }

@@ -167,6 +167,14 @@ impl File for OpenFile {
         Ok(device.inode(self.inode).len())
     }
 
+    async fn occupied_bytes(&self) -> io::Result<u64> {
+        let mut device = self.device.lock();
+        device.check(self.incarnation)?;
+        let is_copy_on_write = device.is_copy_on_write;
+        let inode = device.inode(self.inode);
+        Ok(if is_copy_on_write { inode.written_bytes() } else { inode.len() })
+    }
+
     async fn set_len(&self, len: u64) -> io::Result<()> {
         self.change(|device| device.set_len(self.inode, len)).await
     }
