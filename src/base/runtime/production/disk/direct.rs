@@ -29,6 +29,9 @@ pub(super) fn is_supported(probe: &Path, existing: &Path) -> io::Result<bool> {
         Err(error) => return Err(error.into()),
     }
     let result = match result {
+        // OpenZFS 2.3 opens any file for direct I/O, but refuses a write that is not aligned to a page of memory. So
+        // with large pages only a write can tell, and a wrong guess would fence the disk.
+        Err(Errno::NOSPC | Errno::DQUOT) if rustix::param::page_size() > SECTOR_BYTES as usize => return Ok(false),
         Err(Errno::NOSPC | Errno::DQUOT) => {
             rustix::fs::open(existing, OFlags::RDWR | OFlags::DIRECT | OFlags::CLOEXEC, Mode::empty()).map(drop)
         }
