@@ -220,6 +220,9 @@ impl LockedDirectory<'_> {
                 anyhow!("the test write failed ({error}): give the directory to the user that runs Cairn")
             }
             Some(std::io::ErrorKind::StorageFull) => anyhow!("the test write failed ({error}): free some space"),
+            Some(std::io::ErrorKind::QuotaExceeded) => {
+                anyhow!("the test write failed ({error}): free some space, or raise the quota of the file system")
+            }
             _ => anyhow!("the test write failed ({error}): replace the disk"),
         })
     }

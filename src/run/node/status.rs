@@ -44,7 +44,7 @@ pub(super) use self::lines::shown_role;
 pub(super) use self::links::LinkProblems;
 pub(super) use self::needed_voter::ShardsInNeed;
 pub(super) use self::processes::ProcessProblems;
-pub(super) use self::space::shares as device_shares;
+pub(super) use self::space::{free_of_device, shares as device_shares, size_of_device};
 pub(super) use self::verdict::metadata_obstacle;
 
 const PAGE_WAIT_MAX: Duration = Duration::from_secs(4);

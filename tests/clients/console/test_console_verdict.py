@@ -45,7 +45,8 @@ def test_a_notice_leaves_the_verdict_alone_and_a_lost_object_does_not(staged):
 def test_capacity_counts_a_device_once_and_never_an_unknown_disk(staged):
     for change, expected in [
         ({}, "6.0 GiB free of 12.0 GiB"),
-        ({"device": "1"}, "1.0 GiB free of 2.0 GiB"),
+        ({"device": "1", "used_bytes": 0}, "1.0 GiB free of 2.0 GiB"),
+        ({"device": "1", "used_bytes": 1 << 30}, "1.0 GiB free of 7.0 GiB"),  # datasets of one ZFS pool
         ({"state": "down", "free_bytes": 0}, "unknown"),
     ]:
         disks = [disk | {"capacity_bytes": 2 << 30, "free_bytes": 1 << 30} | change for disk in staged.status["disks"]]

@@ -31,6 +31,8 @@ pub(super) struct OwnDisk {
     pub(super) directory: PathBuf,
     /// The claim and the device of the disk that is open in the directory.
     pub(super) open: Option<(Bytes, u64)>,
+    /// The physical device. Partitions and ZFS datasets have device numbers of their own, but share this id.
+    pub(super) device: Option<u64>,
     /// Whether the disk takes new data.
     pub(super) is_active: bool,
 }
@@ -194,12 +196,13 @@ impl OwnDisks {
     pub(super) async fn choose(&self, bytes: u64) -> Result<Vec<Folder>> {
         let examine = |disk: &OwnDisk| {
             let directory = disk.directory.clone();
+            let device = disk.device.unwrap_or_default();
             let folder = Folder::new(directory.join(AUTO_BACKUPS), "", self);
             async move {
                 let found = folder.run(move |folder| {
                     folder.check_room(&directory, bytes)?;
                     let has_member = directories::has_metadata(&directory)?;
-                    Ok(Candidate { folder: folder.clone(), device: files::id(&directory)?.device, has_member })
+                    Ok(Candidate { folder: folder.clone(), device, has_member })
                 });
                 found.await.with_context(|| folder.path.display().to_string())
             }

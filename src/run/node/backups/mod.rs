@@ -287,8 +287,9 @@ impl Backups {
         for directory in local.directories() {
             let open = local.open_in(&directory);
             let mut active = members.disks.iter().filter(|disk| disk.row.state == DiskState::Active);
-            let is_active = open.as_ref().is_some_and(|(claim, _)| active.any(|disk| disk.row.claim == claim));
-            disks.push(OwnDisk { directory: directory.path.clone(), open, is_active });
+            let row = open.as_ref().and_then(|(claim, _)| active.find(|disk| disk.row.claim == claim));
+            let device = row.and_then(|disk| disk.row.device.parse().ok());
+            disks.push(OwnDisk { directory: directory.path.clone(), open, device, is_active: row.is_some() });
         }
         Ok(OwnDisks { disks, segment_bytes: local.options.segment_bytes })
     }

@@ -11,6 +11,7 @@ use cairn_telemetry::metrics::Page;
 use super::names::{Answers, Cluster, Direction, Drive, Edition, Figure, Process, State, Stored, api_name};
 use super::survey::{Amounts, Health, Usage, raw_bytes};
 use crate::minio_pages::is_online;
+use crate::status::{free_of_device, size_of_device};
 
 /// The bounds that MinIO's histograms share with Cairn's, in Cairn's spelling and in MinIO's.
 const BOUNDS: [(&str, &str); 7] = [
@@ -89,8 +90,8 @@ impl Facts {
         let status = health.status.as_ref();
         let value = match figure {
             Cluster::Health | Cluster::SetHealth => health.takes_writes.into(),
-            Cluster::RawTotal => raw_bytes(status?, |disk| disk.capacity_bytes),
-            Cluster::RawFree => raw_bytes(status?, |disk| disk.free_bytes),
+            Cluster::RawTotal => raw_bytes(status?, size_of_device),
+            Cluster::RawFree => raw_bytes(status?, free_of_device),
             Cluster::UsableTotal => status?.space.as_ref()?.total_bytes,
             Cluster::UsableFree => status?.space.as_ref()?.free_bytes,
             Cluster::Drives(state) => state.count(status?.disks.iter().map(is_online)),

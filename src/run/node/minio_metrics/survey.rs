@@ -48,7 +48,7 @@ impl Health {
 }
 
 /// Adds up a figure of the disks that work. A device with several disks counts once.
-pub(super) fn raw_bytes(status: &StatusPage, bytes: fn(&DiskLine) -> u64) -> u64 {
+pub(super) fn raw_bytes(status: &StatusPage, bytes: fn(&[&DiskLine]) -> u64) -> u64 {
     let online: Vec<&DiskLine> = status.disks.iter().filter(|disk| is_online(disk)).collect();
     device_shares(&status.nodes, &online, bytes).into_iter().sum()
 }

@@ -15,22 +15,35 @@ pub(super) fn usable(table: &PlacementTable, nodes: &[NodeLine], disks: &[DiskLi
     let chosen = table.choose(pool.class, &|disk| own.iter().any(|line| line.disk == disk.0), &|_| 0, 0, &[]);
     let geometry = chosen.map_or(pool.target.geometry, |choice| choice.group.geometry);
     UsableSpace {
-        free_bytes: object_bytes(geometry, shares(nodes, &own, |line| line.free_bytes)),
-        total_bytes: object_bytes(geometry, shares(nodes, &own, |line| line.capacity_bytes)),
+        free_bytes: object_bytes(geometry, shares(nodes, &own, free_of_device)),
+        total_bytes: object_bytes(geometry, shares(nodes, &own, size_of_device)),
     }
 }
 
-/// Returns each disk's share of its device. Every disk reports the figures of its whole file system.
-pub(crate) fn shares(nodes: &[NodeLine], disks: &[&DiskLine], bytes: fn(&DiskLine) -> u64) -> Vec<u64> {
+/// Returns the free bytes of the device that holds `disks`. Every disk reports the figures of its whole file system.
+pub(crate) fn free_of_device(disks: &[&DiskLine]) -> u64 {
+    disks.iter().map(|line| line.free_bytes).sum::<u64>() / disks.len() as u64
+}
+
+/// Returns the size of the device that holds `disks`. A ZFS dataset leaves the data of the pool's other datasets out of
+/// its size. So the size is at least the free space and the data of all disks.
+pub(crate) fn size_of_device(disks: &[&DiskLine]) -> u64 {
+    let reported = disks.iter().map(|line| line.capacity_bytes).sum::<u64>() / disks.len() as u64;
+    let data = disks.iter().map(|line| line.used_bytes.min(line.capacity_bytes.saturating_sub(line.free_bytes)));
+    reported.max(free_of_device(disks) + data.sum::<u64>())
+}
+
+/// Returns each disk's share of a figure of its device.
+pub(crate) fn shares(nodes: &[NodeLine], disks: &[&DiskLine], bytes: fn(&[&DiskLine]) -> u64) -> Vec<u64> {
     // The name of a device is unique only within one machine.
     let hosts: BTreeMap<u64, Option<&str>> =
         nodes.iter().map(|line| (line.node, line.address.rsplit_once(':').map(|(host, _)| host))).collect();
-    let mut devices: BTreeMap<_, Vec<u64>> = BTreeMap::new();
+    let mut devices: BTreeMap<_, Vec<&DiskLine>> = BTreeMap::new();
     for line in disks {
         let unnamed = line.device.is_empty().then_some(line.disk);
-        devices.entry((hosts.get(&line.node), line.device.as_str(), unnamed)).or_default().push(bytes(line));
+        devices.entry((hosts.get(&line.node), line.device.as_str(), unnamed)).or_default().push(line);
     }
-    devices.values().flat_map(|sizes| sizes.iter().map(|size| size / sizes.len() as u64)).collect()
+    devices.values().flat_map(|lines| std::iter::repeat_n(bytes(lines) / lines.len() as u64, lines.len())).collect()
 }
 
 /// Returns the bytes of objects that fit on disks of these sizes. A disk holds at most one fragment of a blob, so a
@@ -48,7 +61,7 @@ fn object_bytes(geometry: Geometry, mut sizes: Vec<u64>) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{DiskLine, Geometry, NodeLine, object_bytes, shares};
+    use super::{DiskLine, Geometry, NodeLine, free_of_device, object_bytes, shares, size_of_device};
 
     #[test]
     fn parity_and_the_excess_of_a_large_disk_are_not_usable() {
@@ -66,6 +79,14 @@ mod tests {
         let nodes = [node(1, "10.0.0.1:1"), node(2, "10.0.0.1:2"), node(3, "10.0.0.3:1")];
         let disk =
             |node| DiskLine { disk: node, node, device: "8:0".to_owned(), free_bytes: 100, ..DiskLine::default() };
-        assert_eq!(shares(&nodes, &[&disk(1), &disk(2), &disk(3)], |line| line.free_bytes), [50, 50, 100]);
+        assert_eq!(shares(&nodes, &[&disk(1), &disk(2), &disk(3)], free_of_device), [50, 50, 100]);
+    }
+
+    #[test]
+    fn the_size_of_a_pool_includes_the_data_of_all_its_datasets() {
+        let disk = |capacity_bytes| DiskLine { capacity_bytes, free_bytes: 10, used_bytes: 30, ..DiskLine::default() };
+        assert_eq!(size_of_device(&[&disk(40), &disk(40), &disk(40)]), 100);
+        assert_eq!(size_of_device(&[&disk(200), &disk(200), &disk(200)]), 200, "folders of one file system");
+        assert_eq!(size_of_device(&[&disk(25)]), 25, "compressed data");
     }
 }

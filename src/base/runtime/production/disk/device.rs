@@ -33,7 +33,8 @@ impl Location {
         let (kind, rest) = mount.split_once(" - ")?.1.split_once(' ')?;
         let source = rest.split(' ').next()?;
         // The source of a ZFS dataset is `pool/dataset`. The datasets of a pool share its space and its devices.
-        let file_system = xxh3_64(if kind == "zfs" { source.split('/').next()? } else { number }.as_bytes());
+        let is_zfs = matches!(kind, "zfs" | "fuse.zfs");
+        let file_system = xxh3_64(if is_zfs { source.split('/').next()? } else { number }.as_bytes());
         let block = sys.join("dev/block").join(number).canonicalize().ok().or_else(|| block_named(sys, source));
         let device = block.map_or(file_system, |block| xxh3_64(whole_device(block).as_os_str().as_encoded_bytes()));
         Some(Self { file_system, device })
@@ -128,6 +129,7 @@ mod tests {
             assert_ne!(of(number, source).device, first.device, "{source}");
         }
         assert_eq!(of("0:50", "zfs tank/one"), of("0:51", "zfs tank/two"));
+        assert_eq!(of("0:50", "fuse.zfs tank/one"), of("0:51", "fuse.zfs tank/two"));
         assert_ne!(of("0:50", "zfs tank/one").device, of("0:52", "zfs other").device);
     }
 }

@@ -9,7 +9,7 @@ import { devices, isAway } from "./figures.js";
 export function capacityCard(status) {
   const disks = status.disks.filter((disk) => !isAway(disk));
   // Each directory reports the size and the free space of its whole file system.
-  const distinct = devices({ ...status, disks }).map(([first]) => first);
+  const distinct = devices({ ...status, disks }).map(asOneDisk);
   const [all, free] = [sum(distinct, "capacity_bytes"), sum(distinct, "free_bytes")];
   const used = sum(disks, "used_bytes");
   const other = all === null ? null : Math.max(all - Number(free) - Number(used), 0);
@@ -25,10 +25,21 @@ export function capacityCard(status) {
       { class: "hint" },
       "Small objects are kept in the metadata, and do not count as data.",
       status.disks.length > 1 && " Parity also takes a part of the free space.",
-      distinct.length < disks.length && " Of several disks on one device, only the first one's size counts.",
+      distinct.length < disks.length && " A device with several disks counts once.",
       away > 0 && ` The space of ${count(away, "disk")} is unknown, and left out.`,
     ),
   );
+}
+
+/**
+ * A ZFS dataset leaves the data of the pool's other datasets out of its size, so that data is added.
+ * @param {import("./figures.js").DiskLine[]} disks of one device
+ */
+function asOneDisk(disks) {
+  const [first] = disks;
+  let data = 0;
+  for (const disk of disks) data += Math.min(disk.used_bytes, disk.capacity_bytes - disk.free_bytes);
+  return { ...first, capacity_bytes: Math.max(first.capacity_bytes, first.free_bytes + data) };
 }
 
 /**
