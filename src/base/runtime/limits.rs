@@ -80,6 +80,15 @@ pub const TCP_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// Number of unanswered keepalive probes after which the kernel closes the connection. A vanished peer then holds a
 /// connection for 90 seconds instead of 12 minutes.
 pub const TCP_KEEPALIVE_RETRIES: u32 = 3;
+/// Receive buffer of a connection in a small process. Linux doubles the value. That fills a gigabit network at a round
+/// trip of 1 ms, and gives one connection about 4 MB/s at 50 ms.
+pub const SMALL_RECEIVE_BUFFER_BYTES: usize = 128 * 1024;
+/// Bytes that wait in the kernel until a connection of a small process can send them. Enough for 1 ms of a gigabit
+/// network.
+pub const SMALL_UNSENT_BYTES_MAX: u32 = 128 * 1024;
+/// Executor threads of a small process. Each has a stack and a cache of the allocator, and four are enough for the few
+/// requests that fit into its memory.
+pub const SMALL_WORKER_THREADS_MAX: usize = 4;
 /// Maximum number of slices in one vectored write, equal to Linux's `IOV_MAX`.
 pub const IO_SLICES_MAX: usize = 1_024;
 

@@ -15,6 +15,7 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::gauges;
+use crate::production::begin_thread;
 
 type Job = Box<dyn FnOnce() + Send + 'static>;
 
@@ -92,6 +93,7 @@ impl Drop for ThreadPool {
 
 impl Shared {
     fn work(&self) {
+        begin_thread();
         while let Some(job) = self.next() {
             job();
         }

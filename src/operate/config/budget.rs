@@ -3,6 +3,9 @@
 //! A quarter of the budget is set aside for the program itself, for rebuilding lost fragments and for the allocator. In
 //! a process that serves S3, up to another quarter is for connections. The rest is divided among the caches and buffers
 //! in [`Part`]. The operator can also set the size of each part with its own key, such as `upload-memory`.
+//!
+//! That first quarter is too little for a *small* process, whose budget is below [`SMALL_BELOW_BYTES`]. Such a process
+//! also bounds the memory of its allocator, of its sockets and of rare large calls.
 
 use std::fs::read_to_string;
 use std::path::Path;
@@ -24,6 +27,13 @@ use super::key::Role;
 
 /// Smallest budget. The minimum sizes of all parts fit into it.
 pub(super) const MEMORY_BYTES_MIN: u64 = 256 * MIB;
+
+/// A process with a smaller budget gives up some speed to save memory.
+const SMALL_BELOW_BYTES: u64 = 512 * MIB;
+
+/// Transparent huge pages cost about 4 MiB for each thread, or 440 MiB in a server with 64 cores. The undivided quarter
+/// of this budget has room for that.
+const HUGE_PAGES_FROM_BYTES: u64 = 2 * GIB;
 
 /// Largest size that the operator may configure for one part.
 pub(super) const PART_BYTES_MAX: u64 = 1_024 * GIB;
@@ -187,6 +197,21 @@ impl MemoryBudget {
         self.parts[part as usize]
     }
 
+    pub fn has_room_for_huge_pages(&self) -> bool {
+        self.total >= HUGE_PAGES_FROM_BYTES
+    }
+
+    /// Returns whether the process should give up some speed to save memory.
+    pub fn is_small(&self) -> bool {
+        self.total < SMALL_BELOW_BYTES
+    }
+
+    /// Returns the memory of a small process for calls that no part covers. The smallest budget has room for one of
+    /// MinIO's admin calls (64 MiB) beside a ZIP file of about 25,000 objects.
+    pub(super) fn spare_bytes(&self) -> Option<u64> {
+        self.is_small().then_some(self.total / 4 + 8 * MIB)
+    }
+
     /// Returns the default of `connections-max`.
     pub(super) fn connections(&self) -> u64 {
         (self.total / 4 / self.connection_bytes()).min(CONNECTIONS_DEFAULT as u64)
@@ -271,6 +296,16 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn only_a_budget_below_512_mib_is_small_and_has_room_for_one_derived_key() {
+        let counts = PartCounts::of(1, MetadataCopies::Auto);
+        let spare = |total| MemoryBudget::divide(total, Role::Server, counts, |_| None).spare_bytes();
+        assert_eq!(spare(100 * MIB), Some(72 * MIB));
+        assert_eq!(spare(256 * MIB), Some(72 * MIB));
+        assert!(spare(512 * MIB - 1).is_some());
+        assert_eq!(spare(512 * MIB), None);
     }
 
     #[test]

@@ -29,6 +29,8 @@ pub(crate) const ADDRESSES_MAX: usize = 10_000;
 /// about 40 MiB for one download.
 pub(crate) const ZIP_ENTRIES_MAX: usize = 100_000;
 pub(crate) const ZIP_NAME_BYTES_MAX: usize = 8 << 20;
+/// The memory of one entry in those lists, apart from the three copies of its name.
+pub(crate) const ZIP_ENTRY_BYTES: usize = 240;
 /// The items of a selection, and the document that names them. A selected folder is one item.
 pub(crate) const ZIP_SELECTED_MAX: usize = 10_000;
 pub(crate) const ZIP_SELECTION_BYTES_MAX: usize = 4 << 20;

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use cairn_config::Common;
+use cairn_config::{Common, MemoryBudget};
 use cairn_node::{Process, Stop};
-use cairn_runtime::production::{ProductionRuntime, stop_requested};
+use cairn_runtime::production::{ProductionRuntime, declare_small_process, stop_requested};
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Context, OnExit};
 use futures::FutureExt;
@@ -38,6 +38,7 @@ pub fn run_process(
         tracing::warn!("{warning}");
     }
     raise_descriptor_limit();
+    save_memory(&common.memory);
     let runtime = ProductionRuntime::with_listeners(0, listeners).context("cannot start the process")?;
     let result = runtime.block_on(async { run_until_stopped(role, common, runtime.context(), start).await });
     runtime.shutdown(Duration::from_secs(2));
@@ -129,6 +130,28 @@ async fn supervisor_ended() {
     let Some(Ok(pipe)) = pipe else { return std::future::pending().await };
     let is_waiting = |read: std::io::Result<usize>| read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
     while is_waiting(pipe.try_read(&mut [0])) && pipe.readable().await.is_ok() {}
+}
+
+/// Fits the allocator and the runtime to the budget. Call it before the process starts threads.
+fn save_memory(budget: &MemoryBudget) {
+    // Sandboxes and emulators lack this call, so its failure is no reason for a warning.
+    if !budget.has_room_for_huge_pages()
+        && let Err(error) = cairn_allocator::refuse_huge_pages()
+    {
+        tracing::info!(%error, "cannot turn transparent huge pages off");
+    }
+    if !budget.is_small() {
+        return;
+    }
+    tracing::info!("the memory budget is small, so this process gives up some speed to save memory");
+    if let Err(error) = cairn_allocator::return_freed_pages_at_once() {
+        tracing::warn!(%error, "the allocator keeps freed pages, so the process may exceed its memory");
+    }
+    declare_small_process(|| {
+        if let Err(error) = cairn_allocator::use_first_arena() {
+            tracing::debug!(%error, "a thread keeps its own arena of the allocator");
+        }
+    });
 }
 
 /// The default of `fs.nr_open`, which is Linux's upper limit on file descriptors per process.

@@ -13,6 +13,7 @@ use socket2::{Domain, Protocol, SockFilter, SockRef, Socket, TcpKeepalive, Type}
 use tokio::net::{TcpListener, TcpStream};
 
 use super::resolver::Resolver;
+use super::small_process::bound_buffers;
 use crate::limits::{LISTEN_BACKLOG, NEXT_IP_AFTER, TCP_KEEPALIVE, TCP_KEEPALIVE_INTERVAL, TCP_KEEPALIVE_RETRIES};
 use crate::net::{BoxStream, Listener, Network};
 
@@ -122,6 +123,7 @@ const DROP_SYN: [SockFilter; 4] = [
 
 fn configure(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
+    bound_buffers(&SockRef::from(stream))?;
     let keepalive = TcpKeepalive::new()
         .with_time(TCP_KEEPALIVE)
         .with_interval(TCP_KEEPALIVE_INTERVAL)

@@ -14,7 +14,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::clock::SystemWall;
-use super::{RealFiles, TcpNetwork};
+use super::{RealFiles, TcpNetwork, small_process};
 use crate::entropy::EntropySource;
 use crate::select::select;
 use crate::tasks::{BoxFuture, ExitHook, NodeParts, OnExit, Owner};
@@ -48,7 +48,7 @@ pub struct ProductionRuntime {
 }
 
 impl ProductionRuntime {
-    /// Starts `worker_threads` executor threads; 0 means one for each core.
+    /// Starts `worker_threads` executor threads; 0 means one for each core, or fewer in a small process.
     pub fn new(worker_threads: usize) -> Result<Self, RuntimeError> {
         Self::with_listeners(worker_threads, Vec::new())
     }
@@ -56,9 +56,10 @@ impl ProductionRuntime {
     /// Like [`ProductionRuntime::new`]. To listen on the address of one of `listeners`, the network uses that socket.
     pub fn with_listeners(worker_threads: usize, listeners: Vec<std::net::TcpListener>) -> Result<Self, RuntimeError> {
         let mut builder = Builder::new_multi_thread();
-        if worker_threads > 0 {
-            builder.worker_threads(worker_threads);
+        if let Some(count) = (worker_threads > 0).then_some(worker_threads).or_else(small_process::worker_threads) {
+            builder.worker_threads(count);
         }
+        builder.on_thread_start(small_process::begin_thread);
         let runtime = builder.thread_name("cairn").enable_all().build().map_err(RuntimeError::Start)?;
         let parts = NodeParts {
             clock: Clock::new(Arc::new(SystemWall)),

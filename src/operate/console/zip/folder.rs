@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cairn_http_server::http1::ResponseBody;
+use cairn_model::Reservation;
 use cairn_s3::address::percent_decode;
 use cairn_s3::auth::sign::Signer;
 use cairn_s3::header::parse_iso_date;
@@ -14,7 +15,7 @@ use super::names::escape;
 use super::selection::{Selected, Selection};
 use crate::forward::{read_xml, request, require_success, sign};
 use crate::json::Failure;
-use crate::limits::{ZIP_ENTRIES_MAX, ZIP_NAME_BYTES_MAX, ZIP_RETRY_MAX, ZIP_RETRY_PAUSE, ZIPS};
+use crate::limits::{ZIP_ENTRIES_MAX, ZIP_ENTRY_BYTES, ZIP_NAME_BYTES_MAX, ZIP_RETRY_MAX, ZIP_RETRY_PAUSE, ZIPS};
 use crate::places::{Place, Places};
 use crate::routes::Call;
 use crate::session::Session;
@@ -57,9 +58,11 @@ impl Listed {
 
 /// The entries of one ZIP file, within its limits.
 #[derive(Default)]
-struct Entries {
-    all: Vec<Listed>,
+pub(super) struct Entries {
+    pub(super) all: Vec<Listed>,
     name_bytes: usize,
+    /// Covers the entries, and all that the download keeps about them.
+    pub(super) memory: Reservation,
 }
 
 impl Entries {
@@ -113,15 +116,21 @@ impl Folder {
     }
 
     /// Returns the selected objects, and all objects in the selected folders.
-    pub(super) async fn list(&self, selection: Selection) -> Result<Vec<Listed>, Failure> {
+    pub(super) async fn list(&self, selection: Selection) -> Result<Entries, Failure> {
         let mut entries = Entries::default();
         for Selected { key, name, version_id, size, modified } in selection.objects {
             entries.add(Listed { key, name: Some(name), version_id, size, modified: time_of(&modified) })?;
         }
+        self.reserve_for(&mut entries).await?;
         for folder in selection.folders {
             self.list_below(&format!("{}{folder}", self.place.key), &mut entries).await?;
         }
-        Ok(entries.all)
+        Ok(entries)
+    }
+
+    async fn reserve_for(&self, entries: &mut Entries) -> Result<(), Failure> {
+        let bytes = entries.all.len() * ZIP_ENTRY_BYTES + 3 * entries.name_bytes;
+        Ok(self.call.model().spare_memory().raise(&mut entries.memory, bytes as u64).await?)
     }
 
     async fn list_below(&self, prefix: &str, entries: &mut Entries) -> Result<(), Failure> {
@@ -144,6 +153,7 @@ impl Folder {
                     })?;
                 }
             }
+            self.reserve_for(entries).await?;
             token = page.next_continuation_token;
             if token.is_none() {
                 return Ok(());

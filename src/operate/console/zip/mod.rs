@@ -14,6 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_http_server::http1::{BodyCut, ResponseBody};
 use cairn_iam::form_of;
+use cairn_model::Reservation;
 use http::Response;
 use http_body_util::BodyExt as _;
 use serde::Deserialize;
@@ -61,7 +62,7 @@ pub(crate) async fn link_to_selection(call: Called) -> Answer {
 
 /// Lists the objects in advance, because the page cannot show the error of a download.
 async fn offer(folder: &Folder, selection: Selection, url: String) -> Answer {
-    let objects = folder.list(selection).await?;
+    let objects = folder.list(selection).await?.all;
     let bytes = objects.iter().map(|object| object.size).fold(0, u64::saturating_add);
     Ok(answer(&json!({"url": url, "objects": objects.len(), "bytes": bytes})))
 }
@@ -85,11 +86,12 @@ pub(crate) async fn download_selection(call: Called) -> Answer {
 }
 
 async fn send(folder: Folder, selection: Selection) -> Answer {
-    let objects = folder.list(selection).await?;
+    let entries = folder.list(selection).await?;
     let name = format!("{}.zip", folder.name());
     let download = Download {
-        names: Names::new(objects.iter().map(Listed::name)),
-        objects: objects.into_iter(),
+        names: Names::new(entries.all.iter().map(Listed::name)),
+        objects: entries.all.into_iter(),
+        _memory: entries.memory,
         folder,
         writer: Some(ZipWriter::default()),
         open: None,
@@ -104,6 +106,7 @@ async fn send(folder: Folder, selection: Selection) -> Answer {
 struct Download {
     folder: Folder,
     objects: std::vec::IntoIter<Listed>,
+    _memory: Reservation,
     names: Names,
     /// `None` after the last piece.
     writer: Option<ZipWriter>,
