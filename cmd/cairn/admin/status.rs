@@ -144,9 +144,13 @@ fn disk(line: &DiskLine, to: &mut String) -> fmt::Result {
         _ => {
             let free = gib(line.free_bytes);
             let capacity = gib(line.capacity_bytes);
+            let idle = match line.unchecked_seconds {
+                0 => String::new(),
+                seconds => format!(", idle and last checked {} min ago", seconds.div_ceil(60)),
+            };
             writeln!(
                 to,
-                ", {free} GiB free of {capacity} GiB, {} GiB in {} fragments",
+                ", {free} GiB free of {capacity} GiB, {} GiB in {} fragments{idle}",
                 gib(line.live_bytes),
                 line.fragments
             )
@@ -205,6 +209,7 @@ mod tests {
             fragments: 700,
             missing_bytes: 0,
             is_slow: false,
+            unchecked_seconds: 0,
         }
     }
 

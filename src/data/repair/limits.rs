@@ -14,6 +14,10 @@ pub const GARBAGE_INTERVAL_DEFAULT: Duration = Duration::from_secs(15);
 /// are rare: only a crash or a failure leaves them behind.
 pub const SWEEP_INTERVAL_DEFAULT: Duration = Duration::from_secs(3_600);
 
+/// Longest pause between sweeps of a cluster's only disk while that disk is unchanged. Such a sweep could still find
+/// garbage whose row was deleted while the disk did not answer.
+pub const UNCHANGED_SWEEP_INTERVAL: Duration = Duration::from_hours(24);
+
 /// Default number of fragments that the background task checks or deletes per second and disk. At this rate a disk with
 /// a million fragments is swept in less than ten minutes.
 pub const FRAGMENTS_PER_SECOND_DEFAULT: u32 = 2_000;

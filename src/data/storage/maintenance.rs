@@ -21,7 +21,7 @@ use cairn_types::DiskId;
 use parking_lot::Mutex;
 
 use crate::ballast::Ballast;
-use crate::limits::{COMPACTION_RETRY, IDLE_SEGMENT_DEAD_BYTES_MIN, MAINTENANCE_INTERVAL};
+use crate::limits::{COMPACTION_RETRY, IDLE_SEGMENT_DEAD_BYTES_MIN, MAINTENANCE_INTERVAL, SCRUB_BYTES_PER_SECOND_MIN};
 use crate::node::MountedDisk;
 use crate::scrub::{DiskScrub, LostFragments};
 
@@ -33,6 +33,7 @@ pub struct Maintenance {
     context: Context,
     /// Records the lost fragments that the scrub detects.
     lost: Arc<dyn LostFragments>,
+    scrub_rate: u64,
     /// The locks of each device (file system), by its id.
     devices: Mutex<BTreeMap<u64, DeviceLocks>>,
 }
@@ -47,7 +48,13 @@ struct DeviceLocks {
 
 impl Maintenance {
     pub fn new(context: Context, lost: Arc<dyn LostFragments>) -> Self {
-        Self { context, lost, devices: Mutex::default() }
+        Self { context, lost, scrub_rate: SCRUB_BYTES_PER_SECOND_MIN, devices: Mutex::default() }
+    }
+
+    /// Makes the scrub read at least this many bytes per second.
+    #[must_use]
+    pub fn with_scrub_rate(self, bytes_per_second: u64) -> Self {
+        Self { scrub_rate: bytes_per_second.max(SCRUB_BYTES_PER_SECOND_MIN), ..self }
     }
 
     /// Starts the background tasks of a disk. To stop them, shut down the returned `Tasks`.
@@ -57,7 +64,8 @@ impl Maintenance {
         let ballast = Ballast::new(Arc::clone(&disk.directory));
         context.tasks.spawn("ballast", OnExit::Report, ballast.keep(context.clone(), locks.ballast));
         let turn = locks.compaction;
-        let scrub = DiskScrub::new(context.clone(), disk.id, Arc::clone(&disk.store), Arc::clone(&self.lost));
+        let mut scrub = DiskScrub::new(context.clone(), disk.id, Arc::clone(&disk.store), Arc::clone(&self.lost));
+        scrub.rate_min = self.scrub_rate;
         context.tasks.spawn("scrub", OnExit::Report, scrub.run());
         let mut compaction = DiskCompaction::new(context.clone(), disk.id, Arc::clone(&disk.store), turn);
         let tasks = context.tasks.clone();

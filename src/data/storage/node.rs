@@ -9,8 +9,9 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use cairn_erasure::StripeNumber;
@@ -51,7 +52,12 @@ pub struct StorageNode {
     disks: RwLock<BTreeMap<DiskId, Arc<Mounted>>>,
     /// Number of disks that were added so far.
     openings: AtomicU64,
+    /// Set by [`StorageNode::let_only_disk_rest`].
+    other_uses: OnceLock<UseMark>,
 }
+
+/// Returns a number that changes with each use of a device.
+type UseMark = Box<dyn Fn() -> u64 + Send + Sync>;
 
 struct Mounted {
     store: Arc<FragmentStore>,
@@ -67,6 +73,8 @@ struct Mounted {
     space: Mutex<Space>,
     /// Checks whether the device still answers, by reading one sector in each status call.
     probe: Mutex<DeviceProbe>,
+    /// Number of calls that have begun to read fragments.
+    reads: AtomicU64,
     /// Whether the disk was last logged as full. Used to log only changes.
     is_full: AtomicBool,
     /// See [`DiskStatus::opening`].
@@ -152,9 +160,15 @@ impl StorageNode {
     pub fn new(clock: Clock, disks: Vec<MountedDisk>, room_bytes: u64) -> Self {
         // Count from the time of the start, so that the next process uses other numbers.
         let openings = AtomicU64::new(clock.wall().0);
-        let node = Self { clock, room_bytes, disks: RwLock::default(), openings };
+        let node = Self { clock, room_bytes, disks: RwLock::default(), openings, other_uses: OnceLock::new() };
         disks.into_iter().for_each(|disk| node.add(disk));
         node
+    }
+
+    /// Stops probing this node's disk while it is the only one and unused, so that it can sleep. `other_uses` returns a
+    /// number that changes whenever another part of the process writes to the device.
+    pub fn let_only_disk_rest(&self, other_uses: impl Fn() -> u64 + Send + Sync + 'static) {
+        self.other_uses.get_or_init(|| Box::new(other_uses));
     }
 
     /// Starts serving an additional disk.
@@ -175,6 +189,7 @@ impl StorageNode {
             puts: WriteWatch::new(self.clock.clone()),
             space: Mutex::default(),
             probe: Mutex::default(),
+            reads: AtomicU64::default(),
             is_full: AtomicBool::default(),
             opening: self.openings.fetch_add(1, Ordering::Relaxed) + 1,
         };
@@ -200,8 +215,19 @@ impl StorageNode {
         self.disks.read().get(&disk).cloned().ok_or(StorageError::NoSuchDisk(disk))
     }
 
+    /// Returns the age of the device's last answer, if the disk rests instead of being probed.
+    fn rest(&self, disk: &Mounted) -> Option<Duration> {
+        let other_uses = self.other_uses.get().filter(|_| self.disks.read().len() == 1)?;
+        let own_uses = disk.store.appends().begun + disk.reads.load(Ordering::Relaxed);
+        let use_mark = other_uses().wrapping_add(own_uses);
+        disk.probe.lock().rest(use_mark, self.clock.now())
+    }
+
     async fn status_of(&self, id: DiskId, disk: &Mounted) -> DiskStatus {
-        let (space, device) = join(disk.space(&self.clock), disk.device_state(&self.clock)).await;
+        let unchecked = self.rest(disk);
+        let probe =
+            async { if unchecked.is_some() { DeviceState::Working } else { disk.device_state(&self.clock).await } };
+        let (space, device) = join(disk.space(&self.clock), probe).await;
         let usage = disk.store.usage();
         let missing_bytes = disk.store.missing_bytes(space.free_bytes);
         disk.log_when_full(id, missing_bytes);
@@ -222,6 +248,7 @@ impl StorageNode {
             live_bytes: usage.payload_bytes,
             fragments: usage.fragments,
             opening: disk.opening,
+            unchecked_seconds: unchecked.map_or(0, |age| age.as_secs()),
             ..DiskStatus::default()
         }
     }
@@ -307,6 +334,7 @@ impl FragmentService for StorageNode {
 
     async fn read_cells(&self, disk: DiskId, cells: ReadCells, deadline: Instant) -> Result<Cells, StorageError> {
         let mounted = self.disk(disk)?;
+        mounted.reads.fetch_add(1, Ordering::Relaxed);
         let first = StripeNumber(cells.first_stripe);
         let read = async {
             let _transfer = mounted.bandwidth.begin(cells.traffic, u64::from(cells.stripes) * CELL_BYTES as u64).await;
@@ -335,6 +363,7 @@ impl FragmentService for StorageNode {
         deadline: Instant,
     ) -> Result<Vec<bool>, StorageError> {
         let mounted = self.disk(disk)?;
+        mounted.reads.fetch_add(1, Ordering::Relaxed);
         let verify = async {
             // Wait for bandwidth like any read for rebuilding. The lengths of the fragments are unknown here, so the
             // read is counted with the minimum size, `TRANSFER_BYTES_MIN`.

@@ -4,6 +4,9 @@
 //! This probe read waits in the same queue as the reads of clients, so on a busy device it might take many seconds. A
 //! slow probe read alone therefore does not mean that the device hangs. The device counts as hanging only if it
 //! finishes no other read or write while the probe read waits.
+//!
+//! The read would keep a disk from ever sleeping. So the only disk of `cairn server` *rests* while nothing uses it: no
+//! other disk could take over from it anyway. Its next use starts the probe again.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -15,7 +18,7 @@ use cairn_runtime::disk::{Disk, File, ReadMode};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 
-use crate::limits::{DEVICE_SILENCE_MAX, READ_ERRORS_MAX, READ_STALL_MAX};
+use crate::limits::{DEVICE_SILENCE_MAX, PROBED_AFTER_USE, READ_ERRORS_MAX, READ_STALL_MAX, SPIN_UP_MAX};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DeviceState {
@@ -37,6 +40,12 @@ pub(crate) struct DeviceProbe {
     errors_since: Option<Instant>,
     /// When the device last finished a read or write other than the probe read.
     last_progress: Option<Instant>,
+    /// When the last probe read ended.
+    last_answer: Option<Instant>,
+    /// The mark of the last call of [`DeviceProbe::rest`], and the time at which that mark was first seen.
+    last_use: Option<(u64, Instant)>,
+    /// When a probe read was last left out.
+    last_rest: Option<Instant>,
 }
 
 /// A probe read. Resolves to `true` if the device responded without an error.
@@ -64,6 +73,19 @@ impl DeviceProbe {
         self.reading.get_or_insert_with(begin).1.clone()
     }
 
+    /// Decides whether the probe read is left out, and then returns the age of the device's last answer. `use_mark`
+    /// must change with each use of the device. A device that fails or hangs never rests.
+    pub(crate) fn rest(&mut self, use_mark: u64, now: Instant) -> Option<Duration> {
+        let used = self.last_use.filter(|(known, _)| *known == use_mark).map_or(now, |(_, seen)| seen);
+        self.last_use = Some((use_mark, used));
+        let answered = self.last_answer.filter(|answered| *answered >= used)?;
+        if self.reading.is_some() || self.errors_since.is_some() || now < used + PROBED_AFTER_USE {
+            return None;
+        }
+        self.last_rest = Some(now);
+        Some(now.saturating_duration_since(answered))
+    }
+
     /// Records that the device has finished some other read or write.
     pub(crate) fn note_progress(&mut self, now: Instant) {
         self.last_progress = Some(now);
@@ -77,13 +99,15 @@ impl DeviceProbe {
             && let Some((began, _)) = self.reading.take()
         {
             self.errors_since = (!has_worked).then(|| self.errors_since.unwrap_or(began));
+            self.last_answer = Some(now);
         }
         let waiting_since = self.reading.as_ref().map_or(now, |(began, _)| *began);
         let silent_since = self.last_progress.map_or(waiting_since, |progress| progress.max(waiting_since));
         let keeps_failing = self.errors_since.is_some_and(|since| now >= since + READ_ERRORS_MAX);
+        let may_spin_up = self.last_rest.is_some_and(|rested| now < rested + SPIN_UP_MAX);
         if keeps_failing || now >= waiting_since + READ_STALL_MAX {
             DeviceState::Unreadable
-        } else if now >= silent_since + DEVICE_SILENCE_MAX {
+        } else if now >= silent_since + DEVICE_SILENCE_MAX && !may_spin_up {
             DeviceState::Hanging
         } else {
             DeviceState::Working
@@ -117,6 +141,34 @@ mod tests {
             drop(self.probe.read(&SimDisk::new("disk", 1).mount(), now));
             self.probe.note(result, now)
         }
+
+        /// Returns the seconds since the device's last answer, if the device rests.
+        fn rest_at(&mut self, second: u64, use_mark: u64) -> Option<u64> {
+            self.probe.rest(use_mark, self.start + Duration::from_secs(second)).map(|age| age.as_secs())
+        }
+    }
+
+    #[test]
+    fn an_unused_device_rests_until_its_next_use_and_then_has_time_to_spin_up() {
+        let mut case = Case::new();
+        assert_eq!(case.rest_at(0, 7), None);
+        case.state_at(29, Some(true));
+        assert_eq!([29, 30, 600].map(|second| case.rest_at(second, 7)), [None, Some(1), Some(571)]);
+        assert_eq!(case.rest_at(601, 8), None);
+        assert_eq!([601, 629, 631].map(|second| case.state_at(second, None)), [Working, Working, Unreadable]);
+    }
+
+    #[test]
+    fn a_device_rests_only_after_a_good_answer_since_its_last_use() {
+        let mut case = Case::new();
+        case.state_at(0, Some(true));
+        assert_eq!([1, 100].map(|second| case.rest_at(second, 7)), [None, None]);
+        for (second, result) in [(100, Some(false)), (200, None)] {
+            case.state_at(second, result);
+            assert_eq!(case.rest_at(second + 50, 7), None);
+        }
+        case.state_at(300, Some(true));
+        assert_eq!(case.rest_at(301, 7), Some(1));
     }
 
     #[test]

@@ -16,7 +16,7 @@
 //!
 //! # Limits
 //! The scrub uses direct I/O. Between pauses it reads at most [`SCRUB_BURST_BYTES`] plus one record. Its target rate is
-//! at least [`SCRUB_BYTES_PER_SECOND_MIN`].
+//! at least the setting `scrub-rate`.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -63,6 +63,8 @@ pub(crate) struct DiskScrub {
     disk: DiskId,
     store: Arc<FragmentStore>,
     lost: Arc<dyn LostFragments>,
+    /// Lowest rate in bytes per second.
+    pub(crate) rate_min: u64,
     bytes_since_pause: u64,
     bytes_since_save: u64,
     /// The time at which the next burst of reads may begin. It keeps the scrub at its target rate: at 1 MiB per second,
@@ -113,6 +115,7 @@ impl DiskScrub {
             disk,
             store,
             lost,
+            rate_min: SCRUB_BYTES_PER_SECOND_MIN,
             bytes_since_pause: 0,
             bytes_since_save: 0,
             failed: BTreeSet::new(),
@@ -289,7 +292,8 @@ impl DiskScrub {
         }
         if self.bytes_since_pause >= SCRUB_BURST_BYTES {
             let usage = self.store.usage();
-            self.schedule += time_for(self.bytes_since_pause, usage.live_bytes + usage.dead_bytes);
+            let at_set_rate = Duration::from_micros(self.bytes_since_pause * 1_000_000 / self.rate_min);
+            self.schedule += time_for(self.bytes_since_pause, usage.live_bytes + usage.dead_bytes).min(at_set_rate);
             self.bytes_since_pause = 0;
             let now = self.context.clock.now();
             // Move the schedule forward if it is more than `SCRUB_CATCH_UP_MAX` behind. Otherwise, after a long delay,

@@ -155,6 +155,8 @@ record! {
         13 => pub is_slow: bool,
         /// Whether the disk has been stalled for longer than any request waits.
         14 => pub is_stuck: bool,
+        /// Seconds since the device has last answered a probe, if the disk rests so that it can sleep; otherwise 0.
+        15 => pub unchecked_seconds: u64,
     }
 }
 

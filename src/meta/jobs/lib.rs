@@ -23,6 +23,7 @@ mod report;
 mod ruled_buckets;
 mod runner;
 mod seat;
+mod successes;
 #[cfg(test)]
 mod tests;
 
@@ -35,6 +36,7 @@ pub use problem::{Problem, ProblemKind, Scope};
 pub use ruled_buckets::{any_bucket_has_rules, buckets_with_document, buckets_with_logs, buckets_with_rules};
 pub use runner::Runner;
 pub use seat::Seat;
+pub use successes::Successes;
 
 use cairn_catalog::format::LIFECYCLE_FORMAT;
 use cairn_metadata::{MetadataClient, MetadataError};

@@ -30,6 +30,10 @@ pub const PROGRESS_REPORT_PAUSE: Duration = Duration::from_secs(30);
 /// Shortest time between two reports that differ only in the time of the last pass.
 pub const IDLE_REPORT_PAUSE: Duration = Duration::from_secs(10 * 60);
 
+/// `cairn server` stores such a report only this soon after another change of the root shard, while the disk is awake
+/// anyway. Each worker gets at least two looks in this time.
+pub const AWAKE_AFTER_CHANGE: Duration = Duration::from_secs(5);
+
 /// A pass counts as running for this long after its last report. Later, its process is presumed dead.
 pub const RUNNING_SILENCE_MAX: Duration = Duration::from_secs(100);
 

@@ -15,7 +15,7 @@ use crate::inquiry::{ask, unknown};
 use crate::limits::{
     FAILED_BUCKETS_MAX, HAS_WORK_WAIT_MAX, IDLE_REPORT_PAUSE, RUNNING_SILENCE_MAX, START_GRACE, UNUSED_AGE_MAX,
 };
-use crate::{InDoubt, Job, JobError, NamedSource, Plan, Problem, RunsOn, deadline, has_job_rows};
+use crate::{InDoubt, Job, JobError, NamedSource, Plan, Problem, RunsOn, Successes, deadline, has_job_rows};
 
 /// Shows the state of all jobs of the cluster.
 pub struct Overview {
@@ -26,6 +26,7 @@ pub struct Overview {
     replicator_purpose: &'static str,
     started: Instant,
     needs: Mutex<BTreeMap<&'static str, Need>>,
+    successes: Successes,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -102,7 +103,15 @@ impl Overview {
         let named = |job: &Arc<dyn Job>| NamedSource { name: job.plan().name, source: Arc::clone(job) as _ };
         let sources = jobs.iter().map(named).collect();
         let started = client.context().clock.now();
-        Self { started, client, jobs, sources, replicator_purpose, needs: Mutex::default() }
+        Self {
+            started,
+            client,
+            jobs,
+            sources,
+            replicator_purpose,
+            needs: Mutex::default(),
+            successes: Successes::default(),
+        }
     }
 
     /// Adds sources of problems that are no jobs.
@@ -110,6 +119,12 @@ impl Overview {
     pub fn with_sources(mut self, sources: Vec<NamedSource>) -> Self {
         self.sources.extend(sources);
         self
+    }
+
+    /// Adds the successes that [`Runner::of_only_process`](crate::Runner::of_only_process) keeps in memory.
+    #[must_use]
+    pub fn with_successes(self, successes: Successes) -> Self {
+        Self { successes, ..self }
     }
 
     /// Asks every source for its problems. `jobs` is the result of `list`, or `None` if that call has failed.
@@ -173,6 +188,7 @@ impl Overview {
     ) -> Result<JobStatus, MetadataError> {
         let (plan, clock) = (job.plan(), &self.client.context().clock);
         let (workers, mut stored) = (self.workers(plan.runs_on).await?, job_reports(&self.client, plan.name).await?);
+        self.successes.update(plan.name, &mut stored);
         let reports = workers.iter().map(|worker| stored.remove(worker).unwrap_or_default()).collect();
         let found_unused = self.needs.lock().get(plan.name).and_then(|need| need.found_unused);
         let has_work = match found_unused {

@@ -39,7 +39,7 @@ impl Pass {
 
     /// Returns a pass for a test that calls a job directly. The pass owns every bucket, and stores no report.
     pub fn alone(plan: Plan, session: WriterSession) -> Self {
-        let runner = Runner::without_orders(session.client().clone());
+        let runner = Runner::without_orders(session.client().clone(), None);
         Self::begin(Worker::new(runner, plan.name, Seat::Gateway(session)), plan)
     }
 

@@ -145,6 +145,11 @@ pub(crate) fn pause_between(stored: &JobReportRow, new: &JobReportRow) -> Option
     }
 }
 
+/// Returns whether the `new` report only replaces the time of the `stored` success.
+pub(crate) fn only_repeats_success(stored: &JobReportRow, new: &JobReportRow) -> bool {
+    stored.last_success.is_some() && *new == JobReportRow { last_success: new.last_success, ..stored.clone() }
+}
+
 fn shortened(text: &str) -> String {
     text[..text.floor_char_boundary(MESSAGE_BYTES_MAX)].to_owned()
 }

@@ -8,12 +8,13 @@ use cairn_catalog::rows::{JobReportRow, JobRow};
 use cairn_metadata::{MetadataClient, MetadataError, NoPermit, Route};
 use cairn_runtime::select::{Either, select, select3};
 use cairn_runtime::{Clock, Instant, OnExit, Tasks, boxed};
+use cairn_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::limits::{JITTER_MAX, ORDERS_PAUSE};
-use crate::report::{Report, pause_between};
-use crate::{InDoubt, Job, Pass, Seat, deadline, has_job_rows};
+use crate::limits::{AWAKE_AFTER_CHANGE, JITTER_MAX, ORDERS_PAUSE};
+use crate::report::{Report, only_repeats_success, pause_between};
+use crate::{InDoubt, Job, Pass, Seat, Successes, deadline, has_job_rows};
 
 /// Runs the jobs of a process. Clones share their state.
 #[derive(Clone)]
@@ -26,14 +27,30 @@ struct Core {
     /// Wakes all workers after each periodic read of the orders, so that they need no timers of their own for orders
     /// and reports.
     tick: Notify,
+    /// Set only in `cairn server`.
+    successes: Option<Successes>,
+    /// The root shard's highest known log index, and the time at which it was first seen.
+    root_change: Mutex<Option<(LogIndex, Instant)>>,
 }
 
 impl Runner {
     /// Creates a runner, which follows the operator's orders until the process stops.
     pub fn new(client: MetadataClient) -> Self {
-        let context = client.context().clone();
-        let runner = Self::without_orders(client);
-        let (following, tasks) = (runner.clone(), context.tasks.clone());
+        Self::without_orders(client, None).follow_orders()
+    }
+
+    /// Like `new`, for the only process of a cluster. Its [`Overview`](crate::Overview) must get the same `successes`.
+    pub fn of_only_process(client: MetadataClient, successes: Successes) -> Self {
+        Self::without_orders(client, Some(successes)).follow_orders()
+    }
+
+    pub fn is_in_only_process(&self) -> bool {
+        self.0.successes.is_some()
+    }
+
+    fn follow_orders(self) -> Self {
+        let context = self.0.client.context().clone();
+        let (following, tasks) = (self.clone(), context.tasks.clone());
         let follow = async move {
             loop {
                 context.clock.sleep_about(ORDERS_PAUSE).await;
@@ -43,11 +60,17 @@ impl Runner {
         context.tasks.spawn("job orders", OnExit::Report, async move {
             select(tasks.shutdown_requested(), follow).await;
         });
-        runner
+        self
     }
 
-    pub(crate) fn without_orders(client: MetadataClient) -> Self {
-        Self(Arc::new(Core { client, orders: Mutex::default(), tick: Notify::new() }))
+    pub(crate) fn without_orders(client: MetadataClient, successes: Option<Successes>) -> Self {
+        Self(Arc::new(Core {
+            client,
+            orders: Mutex::default(),
+            tick: Notify::new(),
+            successes,
+            root_change: Mutex::default(),
+        }))
     }
 
     /// Runs `job` until `tasks` is shut down. Does nothing if the job runs on another kind of seat.
@@ -75,13 +98,25 @@ impl Runner {
         let client = &self.0.client;
         if self.has_rows() || has_job_rows(client).await? {
             let began = client.context().clock.now();
-            let orders = client.query(Route::ROOT, GetJobOrders, deadline(client)).await?;
+            let orders = client.query_at(Route::ROOT, GetJobOrders, deadline(client)).await?;
+            self.note_root_index(orders.at);
             let mut known = self.0.orders.lock();
             if known.as_ref().is_none_or(|(read, _)| *read <= began) {
-                *known = Some((began, orders));
+                *known = Some((began, orders.answer));
             }
         }
         Ok(())
+    }
+
+    fn note_root_index(&self, index: LogIndex) {
+        let mut change = self.0.root_change.lock();
+        if change.is_none_or(|(known, _)| index > known) {
+            *change = Some((index, self.0.client.context().clock.now()));
+        }
+    }
+
+    fn has_root_just_changed(&self, now: Instant) -> bool {
+        self.0.root_change.lock().is_some_and(|(_, seen)| now < seen + AWAKE_AFTER_CHANGE)
     }
 
     fn has_rows(&self) -> bool {
@@ -200,16 +235,29 @@ impl Worker {
 
     async fn store_reports(&self, job: &dyn Job) {
         let (mut stored, mut stored_at) = (JobReportRow::default(), None::<Instant>);
+        let worker = self.seat.report_command(&job.plan(), JobReportRow::default()).worker;
+        let successes = self.runner.0.successes.as_ref();
         loop {
             select(self.pass_ended.notified(), self.runner.0.tick.notified()).await;
             let (row, now) = (self.report.lock().row(self.clock().wall()), self.clock().now());
+            if let Some(successes) = successes.filter(|_| only_repeats_success(&stored, &row)) {
+                successes.note(self.name, worker, &row);
+                if !self.runner.has_root_just_changed(now) {
+                    continue;
+                }
+            }
             let is_due = pause_between(&stored, &row).is_some_and(|pause| stored_at.is_none_or(|at| now >= at + pause));
             if !is_due || !self.runner.has_rows() || row == JobReportRow::default() {
                 continue;
             }
             let command = self.seat.report_command(&job.plan(), row.clone());
             match self.client().submit(Route::ROOT, command, deadline(self.client())).await {
-                Ok(()) => (stored, stored_at) = (row, Some(now)),
+                Ok(()) => {
+                    if let Some(successes) = successes {
+                        successes.note(self.name, worker, &row);
+                    }
+                    (stored, stored_at) = (row, Some(now));
+                }
                 Err(error) => tracing::debug!(job = self.name, %error, "cannot store the report of a job"),
             }
         }

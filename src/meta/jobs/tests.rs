@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use crate::limits::FAILED_BUCKETS_MAX;
 use crate::{
     Assignment, Inquiry, Job, JobError, JobState, JobStatus, Overview, Pass, Plan, Problem, ProblemSource, Runner,
-    RunsOn, Scope, Seat, deadline,
+    RunsOn, Scope, Seat, Successes, deadline,
 };
 
 const NAME: &str = "probe";
@@ -199,6 +199,32 @@ fn idle_passes_write_one_report_and_a_job_that_nobody_runs_becomes_overdue() {
             probe.state.lock().is_unused = is_unused;
             assert!(!overview.list().await.unwrap()[0].is_overdue, "time without work is no delay");
         }
+    });
+}
+
+#[test]
+fn the_only_process_keeps_successes_in_memory_until_the_root_shard_changes_anyway() {
+    with_probe(RunsOn::OldestGateway, |probe| async move {
+        let client = &probe.cluster.client;
+        let successes = Successes::default();
+        let overview = probe.overview().with_successes(successes.clone());
+        let process = probe.cluster.context.tasks.child();
+        Runner::of_only_process(client.clone(), successes).start(&process, probe.gateway(), Arc::clone(&probe) as _);
+        let first = probe.status_after(16).await.last_success.unwrap();
+        assert_eq!(probe.status_after(700).await.last_success, Some(first), "nothing is stored");
+        let status = overview.list().await.unwrap().remove(0);
+        assert!(!status.is_overdue);
+        assert!(client.context().clock.wall().since(status.last_success.unwrap()) < Duration::from_secs(20));
+
+        probe.cluster.create_bucket().await;
+        assert!(probe.status_after(5).await.last_success > Some(first));
+        probe.sleep(20).await;
+        probe.state.lock().error = Some("broken");
+        assert_eq!(probe.status_after(20).await.state, JobState::Failed, "a failure is stored at once");
+
+        process.shutdown(Duration::ZERO).await;
+        probe.sleep(670).await;
+        assert!(overview.list().await.unwrap()[0].is_overdue);
     });
 }
 

@@ -420,5 +420,9 @@ pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// A leader stores its time this often. This must be well below a jump, because new members take the time from the row.
 pub(crate) const CLOCK_NOTE_INTERVAL: Duration = Duration::from_mins(20);
 
+/// A shard's only member postpones that note for up to this long while its node writes nothing else, so that the disk
+/// can sleep. The value is above an hour, because the job `usage` writes every hour anyway.
+pub(crate) const CLOCK_NOTE_POSTPONED_MAX: Duration = Duration::from_hours(2);
+
 /// A leader also stores its time after a step of this size.
 pub(crate) const CLOCK_NOTE_STEP: Duration = Duration::from_mins(1);

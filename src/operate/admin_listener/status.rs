@@ -207,6 +207,10 @@ pub struct DiskLine {
     /// Whether writes have recently waited for the device for seconds.
     #[serde(default)]
     pub is_slow: bool,
+    /// Above 0 while the only disk of `cairn server` is idle, and is not probed so that it can sleep. `state` is then
+    /// this many seconds old.
+    #[serde(default)]
+    pub unchecked_seconds: u64,
 }
 
 #[derive(Serialize, Deserialize, Debug)]

@@ -387,7 +387,8 @@ const KEYS: &[Key] = &[
         "memory",
         ALL,
         "size, 256MiB or more",
-        "budget for all caches and buffers; by default the limit of the container, or the memory of the machine",
+        "budget for all caches and buffers; by default the limit of the container, or the memory of the machine; \
+         256MiB is enough for a server with one disk, and below 512MiB a process gives up some speed to save memory",
     ),
     one(
         "upload-memory",
@@ -496,6 +497,15 @@ const KEYS: &[Key] = &[
             DISKS,
             "number, 100 or more",
             "how many fragments per second each disk checks when it searches for fragments that no object uses",
+        ),
+    ),
+    with_default(
+        "1MiB",
+        one(
+            "scrub-rate",
+            DISKS,
+            "size, 1MiB to 16GiB",
+            "bytes per second that the weekly scrub reads from each disk; more if it would otherwise take over five days",
         ),
     ),
     with_default(

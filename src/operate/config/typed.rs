@@ -45,6 +45,7 @@ pub struct Common {
     pub name: Option<String>,
     /// Minor mistakes in the configuration, to be logged at the start.
     pub warnings: Vec<String>,
+    pub memory: MemoryBudget,
 }
 
 /// Settings of the roles that serve S3: gateway and server.
@@ -89,6 +90,8 @@ pub struct S3Settings {
     pub collector: CollectorSettings,
     pub backup_to: BackupTo,
     pub connections_max: usize,
+    /// The memory of a small process for calls that no part of the budget covers. `None` in a large process.
+    pub spare_memory_bytes: Option<u64>,
     /// Time for which connections are still accepted after the signal to stop.
     pub stop_delay: Duration,
 }
@@ -149,6 +152,8 @@ pub struct DiskLimits {
     pub memory: MemoryBudget,
     /// Maximum total size in bytes of the fragments that one disk receives at once.
     pub queue_bytes: u64,
+    /// Lowest rate of the scrub, in bytes per second.
+    pub scrub_rate: u64,
     pub collector: CollectorSettings,
 }
 
@@ -392,6 +397,7 @@ impl<'a> Reader<'a> {
             traces: self.traces(),
             name: self.resolved.one("name").filter(|name| !name.is_empty()).map(str::to_owned),
             warnings: warnings(self.role, self.resolved),
+            memory: self.memory,
             admin_certificates: self.certificate_files("admin-tls"),
             admin_listen: admin_listen?,
             stop_timeout: stop_timeout?,
@@ -444,6 +450,7 @@ impl<'a> Reader<'a> {
             outbound_allow: self.outbound_allow(),
             credential_roots: self.roots("credential-roots"),
             backup_to: self.backup_to(),
+            spare_memory_bytes: self.memory.spare_bytes(),
             proxies: self.proxies()?,
             access_log: self.resolved.one("access-log").map(Destination::parse),
             access_log_buffer_bytes: access_log_buffer_bytes? as usize,
@@ -557,7 +564,13 @@ impl<'a> Reader<'a> {
 
     fn disk_limits(&mut self) -> Option<DiskLimits> {
         let queue_bytes = self.required("disk-queue-size", |text| value::size(text, 16 * MIB, 256 * MIB));
-        Some(DiskLimits { collector: self.collector("sweep-rate")?, memory: self.memory, queue_bytes: queue_bytes? })
+        let scrub_rate = self.required("scrub-rate", |text| value::size(text, MIB, 16 * GIB));
+        Some(DiskLimits {
+            collector: self.collector("sweep-rate")?,
+            memory: self.memory,
+            queue_bytes: queue_bytes?,
+            scrub_rate: scrub_rate?,
+        })
     }
 
     fn disk_calls_max(&mut self) -> Option<usize> {

@@ -24,7 +24,7 @@ use cairn_directories::cluster_key::{
 };
 use cairn_directories::credentials::{self, RootPair};
 use cairn_metadata::limits::REPLACE_AFTER;
-use cairn_metadata::{MetadataClient, MetadataCopies};
+use cairn_metadata::{MetadataClient, MetadataCopies, MetadataNode};
 use cairn_model::ClusterKey;
 use cairn_repair::{Healer, HealerSettings, grow_map};
 use cairn_runtime::{Context, Instant, OnExit, boxed, files};
@@ -160,8 +160,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     let is_rehearsal = members.opener.settings.is_rehearsal;
     let shell_file =
         instructions::write_shell_file(&context, &config, &cluster.region_name, is_rehearsal, &readable).await;
-    let running = process.metadata.clone();
-    process.readiness.wait_for(move || running.obstacle());
+    follow_members(&process, &disks);
     grow_map(&members.client, deadline(&context)).await?;
     let (nodes, settings) = (process.metadata.clone(), HealerSettings { rebuild_after: config.rebuild_after });
     let leading_board = Box::new(move || nodes.leading_board());
@@ -182,7 +181,7 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
     };
     let local = (registered.node, disks.storage() as _);
     let services = fragment_services(&process, Some(local), cairn_rpc::limits::CONNECTIONS_PER_DISK_MAX);
-    disks.start(Arc::clone(&services));
+    disks.start(Arc::clone(&services), &process.job_runner(members.client.clone()));
     let console_url = listeners.console.as_ref().map(|console| console.url.clone());
     let (stop_edge, backups) = start_edge(&process, edge, services, listeners).await?;
     let finish_after = config.finish_upgrade_after;
@@ -204,6 +203,16 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
         process.metadata.stop().await;
         disks.stop().await;
     }))
+}
+
+/// Makes the readiness depend on the metadata members, and lets their writes count as uses of the disk.
+fn follow_members(process: &Process, disks: &LocalDisks) {
+    let running = process.metadata.clone();
+    process.readiness.wait_for(move || running.obstacle());
+    let running = process.metadata.clone();
+    disks
+        .storage()
+        .let_only_disk_rest(move || running.all().iter().map(MetadataNode::log_mark).fold(0, u64::wrapping_add));
 }
 
 fn deadline(context: &Context) -> Instant {

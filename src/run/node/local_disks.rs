@@ -111,8 +111,8 @@ impl LocalDisks {
         let lost = Arc::new(DegradedMarks::new(context.clone(), options.client.clone()));
         let disks = Arc::new(Self {
             storage: Arc::new(StorageNode::new(context.clock.clone(), Vec::new(), options.limits.queue_bytes)),
+            maintenance: Maintenance::new(context.clone(), lost).with_scrub_rate(options.limits.scrub_rate),
             options,
-            maintenance: Maintenance::new(context.clone(), lost),
             possible_loss: Arc::default(),
             directories: Mutex::default(),
             sharing_disks: AtomicUsize::default(),
@@ -150,7 +150,7 @@ impl LocalDisks {
 
     /// Starts sending reports about the disks to the root shard, and starts rebuilding lost fragments. `services` gives
     /// access to the disks of all nodes.
-    pub(crate) fn start(&self, services: Arc<dyn FragmentServices>) -> Arc<Filler> {
+    pub(crate) fn start(&self, services: Arc<dyn FragmentServices>, runner: &Runner) -> Arc<Filler> {
         let (context, client, node) = (self.options.context.clone(), self.options.client.clone(), self.options.node);
         let local = self.storage() as Arc<dyn FragmentService>;
         let collector =
@@ -163,7 +163,7 @@ impl LocalDisks {
             OnExit::Report,
             async move { select(tasks.shutdown_requested(), find).await },
         );
-        Runner::new(client.clone()).start(&context.tasks, Seat::StorageNode(node), collector.sweep_job(node));
+        runner.start(&context.tasks, Seat::StorageNode(node), collector.sweep_job(node));
         let filler = Filler::new(context, client, services, node, local);
         if self.options.platform.rebuilds() { filler.start() } else { filler.start_without_filling() }
     }

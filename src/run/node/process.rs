@@ -8,6 +8,8 @@ use anyhow::Result;
 use async_trait::async_trait;
 use cairn_admin_listener::Readiness;
 use cairn_gateway::Gateway;
+use cairn_jobs::{Runner, Successes};
+use cairn_metadata::MetadataClient;
 use cairn_rpc::Security;
 use cairn_runtime::Context;
 use cairn_tls::{CertificateFiles, Credentials};
@@ -28,6 +30,8 @@ pub struct Process {
     pub before_serving: Vec<Box<dyn BeforeServing>>,
     /// The flag `--rehearsal` of a server or a metadata node.
     pub rehearsal: Option<Rehearsal>,
+    /// Stays empty except in `cairn server`.
+    pub(super) job_successes: Successes,
     /// `None` in `cairn server`, which has no connections to other processes.
     trust: Option<Trust>,
     /// The key `name` of an earlier release.
@@ -43,6 +47,7 @@ impl Process {
             metadata: RunningMembers::default(),
             before_serving: Vec::new(),
             rehearsal: None,
+            job_successes: Successes::default(),
             trust: None,
             name,
         }
@@ -69,6 +74,14 @@ impl Process {
     /// Returns the name in the certificate of this process; `None` in `cairn server`.
     pub(super) fn certified_name(&self) -> Option<String> {
         self.trust.as_ref().map(Trust::name)
+    }
+
+    /// Returns a new runner for the background jobs of this process.
+    pub(super) fn job_runner(&self, client: MetadataClient) -> Runner {
+        match self.trust {
+            Some(_) => Runner::new(client),
+            None => Runner::of_only_process(client, self.job_successes.clone()),
+        }
     }
 
     pub(super) fn security(&self) -> Security {

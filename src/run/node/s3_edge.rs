@@ -307,6 +307,7 @@ impl Edge {
             import_roots: self.settings.data_path.import_roots.clone(),
             outbound_proxy: self.settings.data_path.outbound_proxy.clone(),
             credential_roots: self.settings.credential_roots.clone(),
+            spare_memory_bytes: self.settings.spare_memory_bytes,
             own_addresses: own_addresses(s3_address),
             website_listen: self.settings.website_listen,
             public_url: self.settings.console.public_url.as_ref().map(|url| format!("{}://{}", url.scheme, url.host)),
@@ -353,7 +354,7 @@ fn start_jobs(
     replicator: Option<LinkedRegions>,
 ) -> Jobs {
     let (context, model, logs) = (&process.context, gateway.model(), gateway.bucket_logs());
-    let runner = Runner::new(model.metadata().clone());
+    let runner = process.job_runner(model.metadata().clone());
     let (own_jobs, jobs) = (gateway_jobs(process, model, collector, logs, backups), replicator_jobs(model, logs));
     let mut all_jobs: Vec<Arc<dyn Job>> = [&own_jobs[..], &[collector.sweep_job(node)], &jobs].concat();
     all_jobs.sort_by_key(|job| job.plan().name);
@@ -363,7 +364,8 @@ fn start_jobs(
     let purpose = if replicator.is_some() { SESSION_PURPOSE } else { super::replicator::SESSION_PURPOSE };
     let mut sources = problem_sources(model, node, &all_jobs);
     sources.push(NamedSource { name: "the cluster key", source: Arc::clone(key_keeper) as _ });
-    let overview = Arc::new(Overview::new(model.metadata().clone(), all_jobs, purpose).with_sources(sources));
+    let overview = Overview::new(model.metadata().clone(), all_jobs, purpose).with_sources(sources);
+    let overview = Arc::new(overview.with_successes(process.job_successes.clone()));
     let jobs =
         ReplicatorJobs { runner: runner.clone(), jobs, notifier: Some(Arc::new(TargetNotifier::new(model.clone()))) };
     Jobs { runner, overview, stop_replicator: replicator.map(|regions| start_replicator(context, regions, jobs)) }

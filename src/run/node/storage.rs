@@ -150,7 +150,8 @@ impl Startup {
         let transport =
             HttpTransport::new(context.clone(), process.security()).with_disk_calls_max(config.disk_calls_max);
         let local = BTreeMap::from([(node, disks.storage() as Arc<dyn FragmentService>)]);
-        let filler = disks.start(Arc::new(StorageDirectory::new(context.clone(), Arc::new(transport), local)));
+        let services = Arc::new(StorageDirectory::new(context.clone(), Arc::new(transport), local));
+        let filler = disks.start(services, &process.job_runner(client.clone()));
         given_up::keep(given_up, trust.credentials.clone(), Arc::clone(disks));
         process.readiness.set_node(node);
         CatchUp { disks: Arc::clone(disks), filler, readiness: process.readiness.clone() }.start();

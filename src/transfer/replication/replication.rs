@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_catalog::query::FindBucket;
-use cairn_catalog::rows::BucketAddress;
+use cairn_catalog::rows::{BucketAddress, ReplicatorEntry};
 use cairn_metadata::{MetadataClient, WriterSession};
 use cairn_objects::Objects;
 use cairn_remotes::Remotes;
@@ -44,6 +44,8 @@ pub struct Replication {
     pub remotes: Remotes,
     pub(crate) remote_states: Arc<RemoteStates>,
     pub(crate) new_work: Arc<Notify>,
+    /// The last sign of life that the replicator of `cairn server` has given without a write to the roster.
+    pub(crate) unstored_report: Arc<Mutex<Option<ReplicatorEntry>>>,
     /// A bucket never changes its owner.
     owners: Arc<Mutex<BTreeMap<BucketId, CanonicalId>>>,
 }
@@ -55,7 +57,21 @@ impl Replication {
         let sites = Sites::new(local, Arc::clone(&link), regions.clone());
         let (remote_states, new_work) = (Arc::default(), Arc::default());
         let owners = Arc::default();
-        Self { context, objects, cluster, regions, link, host, sites, remotes, remote_states, new_work, owners }
+        let unstored_report = Arc::default();
+        Self {
+            context,
+            objects,
+            cluster,
+            regions,
+            link,
+            host,
+            sites,
+            remotes,
+            remote_states,
+            new_work,
+            unstored_report,
+            owners,
+        }
     }
 
     /// Makes an idle replicator of this process look for work at once.

@@ -209,7 +209,10 @@ pub(crate) async fn stored_facts(
     if shares.len() < client.shards_of_bucket(bucket, deadline).await?.len() {
         shares.clear();
     }
-    let roster = client.replicators(deadline).await?;
+    let mut roster = client.replicators(deadline).await?;
+    if let Some(own) = replication.unstored_report.lock().as_ref() {
+        roster.members.iter_mut().filter(|member| member.id == own.id).for_each(|member| member.seen = own.seen);
+    }
     let reports = reports(client, &roster, deadline).await?;
 
     let cluster = route.destination.cluster;

@@ -54,19 +54,31 @@ struct Sweep<'a> {
     collected: CollectionReport,
 }
 
+struct Swept {
+    collected: CollectionReport,
+    /// Whether the sweep has left only referenced fragments.
+    is_final: bool,
+}
+
 impl<'a> Sweep<'a> {
     fn new(round: &'a Round, disks: &'a Disks<'a>, disk: DiskId) -> Self {
         Self { round, disks, disk, orphan_finder: OrphanFinder::new(round), collected: CollectionReport::default() }
     }
 
     /// Sweeps the fragments of `group`, or of all groups.
-    async fn run(mut self, group: Option<GroupId>) -> CollectionReport {
-        match self.pages(group).await {
+    async fn run(self, group: Option<GroupId>) -> CollectionReport {
+        self.run_and_judge(group).await.collected
+    }
+
+    async fn run_and_judge(mut self, group: Option<GroupId>) -> Swept {
+        let listed = self.pages(group).await;
+        let is_decided = listed.is_ok() && !self.orphan_finder.has_pending;
+        match listed {
             Ok(()) | Err(DiskFailure::Down) => {}
             Err(DiskFailure::Later(error)) => self.collected.fail(error),
         }
         self.orphan_finder.finish(self.disk, &mut self.collected);
-        self.collected
+        Swept { is_final: is_decided && self.collected.is_complete(), collected: self.collected }
     }
 
     async fn pages(&mut self, group: Option<GroupId>) -> Result<(), DiskFailure> {

@@ -19,11 +19,13 @@ pub(super) struct OrphanFinder<'a> {
     /// Number of fragments for which no shard was found, even after the shard map was refreshed.
     unowned: u64,
     failed: Vec<CollectError>,
+    /// Whether a fragment was neither referenced nor an orphan, and so may become an orphan later.
+    pub(super) has_pending: bool,
 }
 
 impl<'a> OrphanFinder<'a> {
     pub(super) fn new(round: &'a Round) -> Self {
-        Self { round, silent: BTreeSet::new(), unowned: 0, failed: Vec::new() }
+        Self { round, silent: BTreeSet::new(), unowned: 0, failed: Vec::new(), has_pending: false }
     }
 
     /// Takes one page of the disk's listing, and returns the fragments that are unreferenced and will stay so. A
@@ -71,7 +73,8 @@ impl<'a> OrphanFinder<'a> {
                         match state {
                             BlobState::Collectable => orphans.push(fragment),
                             BlobState::WrongShard => unowned.push(fragment),
-                            BlobState::Undecided | BlobState::Referenced | BlobState::Garbage => {}
+                            BlobState::Undecided | BlobState::Garbage => self.has_pending = true,
+                            BlobState::Referenced => {}
                         }
                     }
                 }

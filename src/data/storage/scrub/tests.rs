@@ -231,6 +231,20 @@ fn the_time_for_reading_shortens_the_pauses() {
 }
 
 #[test]
+fn a_higher_rate_ends_the_round_sooner() {
+    SimWorld::run(6, |_| async {
+        let mut scrub = scrub_of(&SimDisk::new("disk", 7), &SimKv::new()).await;
+        scrub.rate_min *= 100;
+        let clock = Context::current().clock;
+        let began = clock.now();
+        assert!(scrub.round(clock.wall()).await.is_ok());
+        let took = clock.now() - began;
+        let usual = time_for(scrub.store.scrub_progress().bytes, 0);
+        assert!((usual / 200..usual / 50).contains(&took), "{took:?} of {usual:?}");
+    });
+}
+
+#[test]
 fn a_round_that_skipped_a_segment_is_incomplete_after_a_restart_too() {
     SimWorld::run(7, |_| async {
         let mut scrub = scrub_of(&SimDisk::new("disk", 7), &SimKv::new()).await;

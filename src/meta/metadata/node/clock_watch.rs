@@ -13,8 +13,8 @@ use cairn_types::UnixMillis;
 use cairn_types::planted::Bug;
 
 use crate::limits::{
-    CLOCK_DOUBT_WAIT, CLOCK_FOLLOWS_ONE_IN, CLOCK_JUMP_LARGE, CLOCK_NOTE_INTERVAL, CLOCK_NOTE_STEP,
-    DOWNTIME_TRUSTED_MAX,
+    CLOCK_DOUBT_WAIT, CLOCK_FOLLOWS_ONE_IN, CLOCK_JUMP_LARGE, CLOCK_NOTE_INTERVAL, CLOCK_NOTE_POSTPONED_MAX,
+    CLOCK_NOTE_STEP, DOWNTIME_TRUSTED_MAX,
 };
 
 const JUMP: i128 = CLOCK_JUMP_MS as i128;
@@ -116,6 +116,17 @@ impl ClockWatch {
                 || present.skipped().is_some() != stored.skipped().is_some()
         };
         self.stored.as_ref().is_none_or(is_outdated).then(|| present.clone())
+    }
+
+    /// Returns whether a note would only say that some time has passed. To the next start, the lack of such a note
+    /// looks like a longer downtime, which can only add to its doubts.
+    pub(super) fn is_note_routine(&self) -> bool {
+        let present = &self.present;
+        self.stored.as_ref().is_some_and(|stored| {
+            Duration::from_millis(present.expected.0.abs_diff(stored.expected.0)) < CLOCK_NOTE_POSTPONED_MAX
+                && (lead(present) - lead(stored)).abs() < millis(CLOCK_NOTE_STEP)
+                && lead(present).abs().max(lead(stored).abs()) <= JUMP
+        })
     }
 
     /// Notes that this member has stored `row` itself, so there is nothing to learn from it.
@@ -324,6 +335,28 @@ mod tests {
             machine.0.learn(&ClockRow::agreeing(UnixMillis(accepted)));
             assert_eq!(machine.skipped(), skipped);
         }
+    }
+
+    #[test]
+    fn only_the_note_of_a_steady_and_trusted_clock_is_routine_and_only_for_two_hours() {
+        assert!(!Machine::start(TODAY, None).0.is_note_routine());
+        let mut steady = Machine::with_stored_today(TODAY);
+        steady.run(119 * MINUTE, false);
+        assert!(steady.0.is_note_routine());
+        steady.sleep(MINUTE);
+        assert!(!steady.0.is_note_routine());
+
+        for wall in [TODAY + 2 * MINUTE, TODAY - 2 * MINUTE] {
+            let mut stepped = Machine::with_stored_today(TODAY);
+            stepped.set(wall);
+            assert!(!stepped.0.is_note_routine());
+        }
+
+        let mut doubted = Machine::with_stored_today(TODAY);
+        doubted.set(TODAY + DAY);
+        doubted.0.noted(doubted.0.due_note().unwrap());
+        doubted.run(20 * MINUTE, false);
+        assert!(!doubted.0.is_note_routine(), "a restart must keep the time that was waited");
     }
 
     #[test]

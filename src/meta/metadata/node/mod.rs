@@ -186,6 +186,11 @@ impl MetadataNode {
         self.0.present_status()
     }
 
+    /// Returns a number that changes whenever the node's log gets an entry, even if the entry is not durable yet.
+    pub fn log_mark(&self) -> u64 {
+        self.0.log_mark()
+    }
+
     /// Notes whether this process has an unused directory in which it can start another metadata node. A `cairn server`
     /// can have such a directory. The healer's summary counts it as a free node.
     pub fn set_has_free_directory(&self, has_one: bool) {
@@ -321,6 +326,13 @@ impl Node {
 
     fn all_shards(&self) -> Vec<Arc<Shard>> {
         self.shards.read().values().cloned().collect()
+    }
+
+    fn log_mark(&self) -> u64 {
+        self.all_shards()
+            .iter()
+            .filter_map(|shard| shard.log.last())
+            .fold(0, |sum, last| sum.wrapping_add(last.index()))
     }
 
     /// Stops all shards; they no longer answer calls.

@@ -128,11 +128,16 @@ impl Shard {
         Ok(())
     }
 
-    /// Looks at the clocks, and stores the result if this member leads and the row is outdated.
-    async fn check_clock(&self, node: &Node) -> Result<(), ServiceError> {
+    /// Looks at the clocks, and stores the result if this member leads and the row is outdated. `is_quiet` says
+    /// that the node's log has not grown since the last look.
+    async fn check_clock(&self, node: &Node, is_quiet: bool) -> Result<(), ServiceError> {
         self.read_clock_row().await?;
         self.time.look().watch.end_long_doubt(|| self.clock().is_synchronised());
         if !self.is_leader() || self.time.look().watch.due_note().is_none() {
+            return Ok(());
+        }
+        // Other members take their time from the row, so they need every note.
+        if is_quiet && self.membership().nodes().count() == 1 && self.time.look().watch.is_note_routine() {
             return Ok(());
         }
         let deadline = self.clock().now() + BACKGROUND_TIMEOUT;
@@ -172,14 +177,17 @@ fn log_change(note: &NoteClock) {
 /// Runs on every node until shutdown. Followers look too, because each of them may lead later.
 pub(super) async fn run(node: Arc<Node>) {
     let context = node.context.clone();
+    let mut last_mark = None;
     loop {
         let pause = context.clock.sleep_about(CLOCK_CHECK_INTERVAL);
         if let Either::Left(()) = select(context.tasks.shutdown_requested(), pause).await {
             return;
         }
+        let mark = Some(node.log_mark());
+        let is_quiet = std::mem::replace(&mut last_mark, mark) == mark;
         // The notes of all shards share one sync of the log.
         let shards = node.all_shards();
-        let checks = futures::future::join_all(shards.iter().map(|shard| shard.check_clock(&node))).await;
+        let checks = futures::future::join_all(shards.iter().map(|shard| shard.check_clock(&node, is_quiet))).await;
         if let Some(error) = checks.into_iter().find_map(Result::err) {
             tracing::debug!(%error, "the time of a shard was not stored; the next check tries again");
         }

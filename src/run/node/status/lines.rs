@@ -159,6 +159,7 @@ pub(super) fn disks(members: &Members, responses: &Responses) -> Vec<DiskLine> {
                 fragments: status.map_or(0, |status| status.fragments),
                 missing_bytes: status.map_or(0, |status| status.missing_bytes),
                 is_slow: status.is_some_and(|status| status.is_slow || status.is_stalled),
+                unchecked_seconds: status.map_or(0, |status| status.unchecked_seconds),
             }
         })
         .collect()

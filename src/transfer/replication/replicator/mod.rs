@@ -31,7 +31,7 @@ use std::time::Duration;
 
 use cairn_catalog::command::{ReportReplicator, SetAsideChange};
 use cairn_catalog::query::GetReplicators;
-use cairn_catalog::rows::{FeedEvent, ReaderKind};
+use cairn_catalog::rows::{FeedEvent, ReaderKind, ReplicatorEntry, ReplicatorRoster};
 use cairn_jobs::{Assignment, Job, JobError, Runner, Seat};
 use cairn_metadata::{MetadataError, Route};
 use cairn_runtime::pause::doubled;
@@ -163,14 +163,11 @@ impl Replicator {
 
     /// Reports to the roster, and begins a new shift whenever the roster has changed. Never returns.
     async fn follow_roster(&self, tasks: &Tasks, shift: &mut Option<Shift>) {
-        let report = ReportReplicator { id: self.id, leaving: false };
         loop {
             let next_report = self.after(ROSTER_REPORT_PAUSE);
             // If the root shard does not answer, the shift goes on. The destination refuses this member's deliveries
             // once another member has taken over.
-            if let Ok(roster) =
-                self.replication.metadata().report_replicator(report, self.after(REPLICATOR_WAIT_MAX)).await
-            {
+            if let Ok(roster) = self.report().await {
                 let assignment = Assignment::of(&roster, self.id);
                 if assignment != shift.as_ref().map(|shift| shift.assignment) {
                     self.end(shift.take()).await;
@@ -179,6 +176,22 @@ impl Replicator {
             }
             self.replication.context.clock.sleep_until(next_report).await;
         }
+    }
+
+    /// Gives a sign of life, and returns the roster. No other replicator can join `cairn server` and drop this one. So
+    /// there it writes only until it is the sole member, and then lets the disk sleep.
+    async fn report(&self) -> Result<ReplicatorRoster, MetadataError> {
+        let client = self.replication.metadata();
+        let deadline = self.after(REPLICATOR_WAIT_MAX);
+        if self.jobs.runner.is_in_only_process() {
+            let roster = client.replicators(deadline).await?;
+            if roster.members.iter().map(|member| member.id).eq([self.id]) {
+                let seen = self.replication.context.clock.wall();
+                *self.replication.unstored_report.lock() = Some(ReplicatorEntry { id: self.id, seen });
+                return Ok(roster);
+            }
+        }
+        client.report_replicator(ReportReplicator { id: self.id, leaving: false }, deadline).await
     }
 
     fn begin(&self, assignment: Assignment, tasks: Tasks) -> Shift {

@@ -8,7 +8,7 @@ import { sleep } from "../../lib/tasks.js";
  * The used fields of `StatusPage` and `HealPage` in src/operate/admin_listener.
  * @typedef {{node: number, name: string, role: string, address: string, up: boolean}} NodeLine
  * @typedef {{disk: number, node: number, state: string, directory: string, device: string, capacity_bytes: number,
- *   free_bytes: number, used_bytes: number, missing_bytes: number, is_slow: boolean}} DiskLine
+ *   free_bytes: number, used_bytes: number, missing_bytes: number, is_slow: boolean, unchecked_seconds: number}} DiskLine
  * @typedef {{node: number, lag_entries: number | null, failure: string | null, is_catching_up: boolean,
  *   is_learner: boolean, is_in_step: boolean}} Member
  * @typedef {{shard: number, leader: number | null, members: Member[]}} Shard

@@ -112,7 +112,8 @@ function stateOf(disk) {
   if (disk.state !== "active") return [disk.state, disk.state === "draining" ? "info" : "warning"];
   if (disk.missing_bytes > 0) return ["full", "warning"];
   if (disk.is_slow) return ["slow", "warning"];
-  return summary?.places_not_whole ? ["filling", "info"] : ["active"];
+  if (summary?.places_not_whole) return ["filling", "info"];
+  return [disk.unchecked_seconds ? "idle" : "active"];
 }
 
 /** @param {DiskLine} line */
@@ -135,6 +136,7 @@ function showDisk(disk, refresh) {
     facts([
       ["State", badge(...stateOf(disk))],
       !!summary?.missing_minutes && ["Missing for", duration(summary.missing_minutes * 60)],
+      !!disk.unchecked_seconds && ["Idle, and not checked for", duration(disk.unchecked_seconds)],
       ["Node", summary?.node_name ?? disk.node],
       ["Directory", h("code", { class: "name" }, disk.directory)],
       !!summary?.label && ["Label", summary.label],
