@@ -5,6 +5,7 @@ mod bucket_deleted;
 mod complete_elsewhere;
 mod events;
 mod fenced_session;
+mod idle;
 mod journal;
 mod leader_killed;
 mod locked;

@@ -25,6 +25,7 @@ const SLOW_PROOFS: &[&str] = &[
     "a_body_decrypts_to_the_same_bytes_in_pieces_of_any_size",
     "a_voter_that_stays_away_is_replaced_by_a_free_node",
     "alternating_growth_and_moves_converges",
+    "an_idle_server_",
     "both_numbers_agree_in_many_maps",
     "deleted_buckets_are_forgotten_even_while_a_session",
     "five_nodes_share_nine_shards_evenly",
