@@ -194,7 +194,7 @@ def test_the_lists_of_components_follow_the_published_schema(published):
 
 
 @pytest.mark.parametrize("architecture", ARCHITECTURES)
-def test_a_list_has_the_crates_of_its_architecture_and_none_of_the_build(published, architecture):
+def test_a_list_has_the_linked_crates_and_libraries_and_no_tool_of_the_build(published, architecture):
     _, listed = components(published[0], packages_of(architecture)[0])
     locked = tomllib.loads((CHECKOUT / "Cargo.lock").read_text())["package"]
     checksums = {(each["name"], each["version"]): each.get("checksum") for each in locked}
@@ -203,7 +203,6 @@ def test_a_list_has_the_crates_of_its_architecture_and_none_of_the_build(publish
     names = {each["name"] for each in crates}
     assert {"tokio", "ring", "rocksdb", "openraft", "clap"} <= names
     assert not names & {"syn", "serde_derive", "cc", "bindgen", "proptest", "windows-sys", "libz-sys", "cairn-s3"}
-    assert ("raw-cpuid" in names) == (architecture == "amd64")
 
     # A crate that compiles C brings a library along. Only these two have just files of their own.
     with_c = {each["name"] for each in locked if "cc" in each.get("dependencies", [])} & names
@@ -211,6 +210,8 @@ def test_a_list_has_the_crates_of_its_architecture_and_none_of_the_build(publish
     assert len(libraries) == len(with_c - {"ring", "reed-solomon-erasure"})
     for library in ("rocksdb", "lz4", "jemalloc", "zstd", "bzip2"):
         assert any(library in name for name in libraries), library
+    # Only amd64 can link Debian's jemalloc, which is built for pages of 4 KiB.
+    assert ("libjemalloc-dev" in libraries) == (architecture == MACHINE == "amd64")
 
 
 def test_a_list_has_what_the_binary_itself_shows(published):

@@ -67,6 +67,7 @@ def running_registry(directory: Path, *, password: bool = False, distant: bool =
     address = f"{DISTANT_HOST if distant else '127.0.0.1'}:{free_port()}"
     storage = {"filesystem": {"rootdirectory": str(directory / "storage")}}
     settings = {"version": "0.1", "storage": storage, "http": {"addr": address}}
+    settings["log"] = {"accesslog": {"disabled": True}}
     if password:
         (directory / "passwords").write_text(f"{USER}:{PASSWORD_HASH}\n")
         settings["auth"] = {"htpasswd": {"realm": "tests", "path": str(directory / "passwords")}}
