@@ -106,8 +106,8 @@ fn rust_version(places: &Places, architecture: Architecture) -> Result<String> {
     Ok(said.split_whitespace().nth(1).context("rustc names no version")?.to_owned())
 }
 
-/// Returns a line `NAME vVERSION|LICENCE` for each crate in the binary. `cargo metadata` would also name macros, and the
-/// crates behind features that only tests switch on.
+/// Returns a line `NAME vVERSION|LICENCE` for each crate in the binary. `cargo metadata` would also name macros, and
+/// the crates behind features that only tests switch on.
 fn linked_crates(places: &Places, architecture: Architecture) -> Result<BTreeSet<String>> {
     let mut cargo = command::cargo(places);
     cargo.args(["tree", "--locked", "--package=cairn", "--edges=normal,no-proc-macro", "--prefix=none"]);

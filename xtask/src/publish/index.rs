@@ -63,7 +63,12 @@ impl Layout {
         if let Some(source) = source {
             annotations["org.opencontainers.image.source"] = source.into();
         }
-        let index = json!({"schemaVersion": 2, "mediaType": INDEX_TYPE, "manifests": self.manifests, "annotations": annotations});
+        let index = json!({
+            "schemaVersion": 2,
+            "mediaType": INDEX_TYPE,
+            "manifests": self.manifests,
+            "annotations": annotations,
+        });
         let index = index.to_string();
         let hash = sha256(index.as_bytes());
         fs::write(self.folder.join("blobs/sha256").join(&hash), &index)?;

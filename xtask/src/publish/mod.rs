@@ -156,8 +156,8 @@ impl Publication {
 }
 
 fn push(publications: &[Publication]) -> Result<()> {
-    // This first look only saves a needless upload. Some registries answer "denied" for a repository that does not exist
-    // yet, so an error counts only at the second look, when the upload has created the repository.
+    // This first look only saves a needless upload. Some registries answer "denied" for a repository that does not
+    // exist yet, so an error counts only at the second look, when the upload has created the repository.
     for publication in publications {
         publication.refuse_other_content(publication.repository.digest_of(VERSION).unwrap_or_default())?;
     }

@@ -1,6 +1,6 @@
 //! The record of a build: a file `NAME.build.json` beside each package and each archive of an image. It says which
-//! sources, profile and components went into that file. `make publish` may run on another machine, and trusts only files
-//! whose record fits its checkout.
+//! sources, profile and components went into that file. `make publish` may run on another machine, and trusts only
+//! files whose record fits its checkout.
 //!
 //! The record stands beside the file, so that the bytes of an image do not depend on git.
 

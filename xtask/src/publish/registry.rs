@@ -77,8 +77,8 @@ impl Repository {
         Ok(self.inspect(tag, &["--raw"])?.map(|manifest| format!("sha256:{}", sha256(&manifest))))
     }
 
-    /// Returns the version in the labels of a tag's image, or an empty text if there is no such label. Returns `None` if
-    /// the tag does not exist.
+    /// Returns the version in the labels of a tag's image, or an empty text if there is no such label. Returns `None`
+    /// if the tag does not exist.
     pub(super) fn version_of(&self, tag: &str) -> Result<Option<String>> {
         if self.digest_of(tag)?.is_none() {
             return Ok(None);
