@@ -138,6 +138,8 @@ problem_kinds! {
     /// The cluster is a copy that changes nothing outside itself.
     Rehearsal "rehearsal" Notice 0,
     TaskPanicked "task_panicked" Other 0,
+    /// A data directory is on NFS, SMB or the like.
+    NetworkFileSystem "network_file_system" Notice 0,
 }
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use cairn_runtime::Entropy;
 use cairn_runtime::disk::Disk;
-use cairn_runtime::files::{self, IdleBuffers, WriteMode};
+use cairn_runtime::files::{self, IdleBuffers, PROBE_PREFIX, WriteMode};
 use cairn_runtime::limits::DISK_POOL_BYTES;
 use cairn_tls::{Identity, Refusals, Serial};
 use cairn_types::{Address, NodeId};
@@ -324,12 +324,13 @@ pub fn keep_added_directories(directory: &Path, added: &[PathBuf]) -> Result<()>
 }
 
 /// Returns the name of one file or folder in a directory, or `None` if the directory is empty. Ignores `lost+found`,
-/// the snapshots of ZFS, and a file left over from `test_write`.
+/// the snapshots of ZFS, and the files left over from [`test_write`] or a probe.
 pub fn first_file(directory: &Path) -> Result<Option<OsString>> {
-    let mut names = files::names(directory)?;
-    Ok(names
-        .find(|name| !name.as_ref().is_ok_and(|name| name == "lost+found" || name == ".zfs" || name == TEST_FILE))
-        .transpose()?)
+    let is_ignored = |name: &OsString| {
+        ["lost+found", ".zfs", TEST_FILE].iter().any(|ignored| name == ignored)
+            || name.as_encoded_bytes().starts_with(PROBE_PREFIX.as_bytes())
+    };
+    Ok(files::names(directory)?.find(|name| !name.as_ref().is_ok_and(is_ignored)).transpose()?)
 }
 
 /// Writes a file, syncs it and deletes it.

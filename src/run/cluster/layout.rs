@@ -96,6 +96,7 @@ pub(crate) fn lay_out(
 ) -> Result<(ClusterFile, HeldPorts)> {
     std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
     let directory = &directory.canonicalize().with_context(|| format!("cannot find {}", directory.display()))?;
+    cairn_node::probe_directory(directory)?;
     let root_credentials_file = match (given, credentials::read(directory)?) {
         (None, Some(_)) => directory.join(ROOT_PAIR_FILE),
         (Some(given), Some(kept)) if (&given.access_key, &given.secret_key) == (&kept.access_key, &kept.secret_key) => {

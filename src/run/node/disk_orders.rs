@@ -214,6 +214,7 @@ impl LockedDirectory<'_> {
     }
 
     async fn test_write(&self) -> Result<()> {
+        in_directory(&self.directory.path, crate::probe_directory).await?;
         let written = in_directory(&self.directory.path, directories::test_write).await;
         written.map_err(|error| match error.downcast_ref().map(std::io::Error::kind) {
             Some(std::io::ErrorKind::PermissionDenied) => {

@@ -15,6 +15,7 @@ use cairn_fragments::{DiskIdentity, FragmentStore, OnFence, OpenStoreError, Stor
 use cairn_metadata::MetadataClient;
 use cairn_model::ClusterKey;
 use cairn_runtime::disk::{Disk, is_shortage};
+use cairn_runtime::files::Findings;
 use cairn_runtime::production::{KvBudget, KvProfile};
 use cairn_runtime::{Context, Instant, files};
 use cairn_storage::MountedDisk;
@@ -46,6 +47,7 @@ pub(super) struct PreparedDirectory {
     pub(super) claim: Bytes,
     /// The device number that `stat` gives for the folder of the fragments.
     pub(super) device_number: u64,
+    pub(super) findings: Arc<Findings>,
     fragments: Arc<dyn Disk>,
 }
 
@@ -64,6 +66,7 @@ pub(super) async fn prepare_directory(
         ensure!(expected.is_none() || directories::known_claim(directory)? == expected, "the disk was unmounted");
         make_space(directory);
         files::create_dir_all(directory).context("cannot create the directory")?;
+        let findings = crate::probe_directory(directory)?;
         let claim = directories::claim(directory, &entropy)?;
         let fragments = directories::open_with_pool(directory, directories::FRAGMENTS, pool_bytes)?;
         directories::keep_node_claim(directory, &node_claim)?;
@@ -75,7 +78,7 @@ pub(super) async fn prepare_directory(
             return Err(error);
         }
         let device_number = files::id(&directory.join(directories::FRAGMENTS))?.device;
-        Ok(PreparedDirectory { claim, device_number, fragments })
+        Ok(PreparedDirectory { claim, device_number, findings, fragments })
     };
     in_directory(&examined.directory, prepare).await
 }

@@ -243,8 +243,11 @@ async fn first_start(
     if let Some(pair) = &given {
         weak_secrets::check(pair, config, listeners)?;
     }
+    // Holding the findings saves the metadata members a second probe.
+    let mut findings = Vec::new();
     for directory in &config.data {
         files::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        findings.push(crate::probe_directory(directory)?);
     }
     let key_source = match config.s3.data_path.cluster_key_source()? {
         Some(source) => source,

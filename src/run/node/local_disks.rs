@@ -22,6 +22,7 @@ use cairn_directories as directories;
 use cairn_fragments::{DiskIdentity, OnFence};
 use cairn_jobs::{Runner, Seat};
 use cairn_repair::{Collector, DegradedMarks, Filler};
+use cairn_runtime::files::Findings;
 use cairn_runtime::select::select;
 use cairn_runtime::{Clock, Instant, OnExit, Tasks, files};
 use cairn_storage::{FragmentService, FragmentServices, Maintenance, StorageNode};
@@ -101,6 +102,8 @@ pub(super) struct OpenDisk {
     /// The disk's background tasks: compaction, scrub, and the task that manages the ballast (a file that reserves
     /// space).
     background: Tasks,
+    /// Keeps the directory's file system in the status.
+    _findings: Arc<Findings>,
 }
 
 impl LocalDisks {
@@ -364,6 +367,7 @@ impl LocalDisks {
         let prepared = prepare_directory(&self.options, &examined, self.added_directories()).await;
         let prepared = prepared.with_context(not_used)?;
         let (claim, device_number) = (Some(prepared.claim.clone()), prepared.device_number);
+        let findings = Arc::clone(&prepared.findings);
         let disk = open_disk(&self.options, &examined, prepared, on_fence, self.deadline()).await;
         let disk = disk.with_context(not_used)?;
 
@@ -376,7 +380,8 @@ impl LocalDisks {
         *directory.examined.lock() = ExaminedDirectory { claim, content, ..examined };
         *directory.reported.lock() = Some(DirectoryUse::Usable);
         let opened = self.options.context.clock.now();
-        let open = OpenDisk { id: disk.id, device_number, opened, background: self.maintenance.start(&disk) };
+        let background = self.maintenance.start(&disk);
+        let open = OpenDisk { id: disk.id, device_number, opened, background, _findings: findings };
         let may_have_losses = disk.store.may_have_unknown_losses();
         self.storage.add(disk);
         let opened = OpenedDisk { directory: &directory.path, disk: open.id, node, storage: &self.storage };

@@ -13,7 +13,7 @@ use cairn_directories as directories;
 use cairn_directories::release;
 use cairn_metadata::{Directory, IdentityRecord, MetadataNode, NodeParts, NodeSettings, read_identity};
 use cairn_runtime::disk::names_shortage;
-use cairn_runtime::files::{self, FileId};
+use cairn_runtime::files::{self, FileId, Findings};
 use cairn_runtime::kv::{self, Kv};
 use cairn_runtime::production::{KvBudget, KvProfile};
 use cairn_runtime::{Context, Instant};
@@ -48,6 +48,8 @@ pub(super) struct OpenMember {
     engine: Arc<dyn Kv>,
     folder: FileId,
     opened: Instant,
+    /// Keeps the directory's file system in the status.
+    _findings: Arc<Findings>,
 }
 
 impl MemberOpener {
@@ -89,6 +91,7 @@ impl MemberOpener {
                 directories::ROWS,
                 directories::RESTORING
             );
+            let findings = crate::probe_directory(path)?;
             let disk = directories::open(path, directories::METADATA)?;
             let is_rehearsal = joins_rehearsal || directories::is_rehearsal(path)?;
             if is_rehearsal {
@@ -97,9 +100,9 @@ impl MemberOpener {
             let rows = directories::engine(path, directories::ROWS);
             let engine = files::open_engine(&rows, KvProfile::Metadata, &budget);
             let engine = engine.with_context(|| format!("cannot open {}", rows.display()))?;
-            Ok((disk, engine, folder_id(path)?, is_rehearsal))
+            Ok((disk, engine, folder_id(path)?, is_rehearsal, findings))
         });
-        let (disk, engine, folder, is_rehearsal) = files.await?;
+        let (disk, engine, folder, is_rehearsal, findings) = files.await?;
         let space = disk.space().await.context("cannot read the size of the device")?;
         let settings = NodeSettings {
             log_reserve_bytes: kv::reserve_bytes(space.total_bytes),
@@ -115,7 +118,7 @@ impl MemberOpener {
         {
             tracing::warn!("cannot delete the folder {}: {error:#}", path.join(directories::RESTORING).display());
         }
-        Ok(OpenMember { node, engine, folder, opened: self.context.clock.now() })
+        Ok(OpenMember { node, engine, folder, opened: self.context.clock.now(), _findings: findings })
     }
 }
 

@@ -160,6 +160,7 @@ pub(super) async fn mark_metadata_node(context: &Context, trust: &Trust, config:
     }
     in_directory(&config.data, |path| {
         files::create_dir_all(path).with_context(|| format!("cannot create {}", path.display()))?;
+        crate::probe_directory(path)?;
         directories::mark_rehearsal(path)
     })
     .await

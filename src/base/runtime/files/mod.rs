@@ -5,6 +5,7 @@
 //!
 //! Every call may block, on a dying device for minutes. A running node therefore makes its calls within [`blocking`].
 
+mod findings;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+pub use self::findings::{Findings, MissingCall, PROBE_PREFIX};
+pub(crate) use self::findings::{is_unsupported, name_if_missing};
 use crate::Context;
 use crate::disk::{Disk, Space};
 use crate::kv::Kv;
@@ -69,6 +72,8 @@ pub trait FileSystem: Send + Sync + 'static {
     fn sync_names(&self, folder: &Path) -> io::Result<()>;
     fn space(&self, path: &Path) -> io::Result<Space>;
     fn try_lock(&self, folder: &Path) -> Result<FolderLock, TryLockError>;
+    fn probe(&self, folder: &Path) -> Arc<Findings>;
+    fn network_directories(&self) -> Vec<(PathBuf, String)>;
     fn open_disk(&self, folder: &Path, buffers: IdleBuffers) -> Result<Arc<dyn Disk>, OpenDiskError>;
     fn open_engine(&self, folder: &Path, profile: KvProfile, budget: &KvBudget) -> Result<Arc<dyn Kv>, OpenKvError>;
     fn descriptors_max(&self) -> usize;
@@ -154,6 +159,18 @@ pub fn space(path: &Path) -> io::Result<Space> {
 /// Locks a folder against all other callers of this function, in this process too.
 pub fn try_lock(folder: &Path) -> Result<FolderLock, TryLockError> {
     current().try_lock(folder)
+}
+
+/// Tries the calls that disks and engines need in an existing folder, and leaves nothing behind. Logs each fallback once
+/// for a folder. While somebody holds the findings, the folder counts as in use, and is not probed again.
+pub fn probe(folder: &Path) -> Arc<Findings> {
+    current().probe(folder)
+}
+
+/// Returns the probed folders that are in use and on a network file system, each with the type of that file system.
+/// Never blocks.
+pub fn network_directories() -> Vec<(PathBuf, String)> {
+    current().network_directories()
 }
 
 /// Opens an existing folder as a disk. A second opening fails until the disk is dropped.

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 
 use super::{KvBudget, KvProfile, OpenDiskError, OpenKvError, RealDisk, RocksKv};
 use crate::disk::{Disk, Space};
-use crate::files::{FileId, FileSystem, FolderLock, IdleBuffers, Names, WriteMode};
+use crate::files::{FileId, FileSystem, Findings, FolderLock, IdleBuffers, Names, WriteMode, name_if_missing};
 use crate::kv::Kv;
 use crate::tasks::BoxFuture;
 
@@ -43,7 +43,7 @@ impl FileSystem for RealFiles {
     }
 
     fn create_dir_all(&self, folder: &Path) -> io::Result<()> {
-        fs::create_dir_all(folder)
+        fs::create_dir_all(folder).map_err(|error| name_if_missing("mkdir", error))
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -59,7 +59,7 @@ impl FileSystem for RealFiles {
     }
 
     fn sync_names(&self, folder: &Path) -> io::Result<()> {
-        File::open(folder)?.sync_all()
+        File::open(folder)?.sync_all().map_err(|error| name_if_missing("fsync of folders", error))
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {
@@ -72,6 +72,14 @@ impl FileSystem for RealFiles {
         let folder = File::open(folder).map_err(TryLockError::Error)?;
         folder.try_lock()?;
         Ok(Box::new(folder))
+    }
+
+    fn probe(&self, folder: &Path) -> Arc<Findings> {
+        super::disk::probe(folder, self.id(folder).ok())
+    }
+
+    fn network_directories(&self) -> Vec<(PathBuf, String)> {
+        super::disk::network_directories()
     }
 
     fn open_disk(&self, folder: &Path, buffers: IdleBuffers) -> Result<Arc<dyn Disk>, OpenDiskError> {

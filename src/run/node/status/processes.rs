@@ -3,6 +3,8 @@
 //! Each process watches its own metrics. From format 3 on, it stores its problems in the root shard, in the row of a
 //! job's report: the job is `processes`, the worker is the node, and each failed bucket is a pair of kind and text.
 
+mod network;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,11 +16,13 @@ use cairn_catalog::query::GetMembers;
 use cairn_catalog::rows::JobReportRow;
 use cairn_jobs::{Inquiry, JobError, Problem, ProblemKind, ProblemSource, job_reports};
 use cairn_metadata::{MetadataClient, Route};
+use cairn_runtime::files::network_directories;
 use cairn_runtime::select::select;
 use cairn_runtime::{Instant, OnExit, boxed};
 use cairn_types::{NodeId, NodeState, ShardId, UnixMillis};
 use parking_lot::Mutex;
 
+use self::network::of_network;
 use super::symptoms::{KINDS, Symptoms};
 use crate::process::Process;
 
@@ -103,7 +107,9 @@ impl Watch {
     fn look(&mut self) {
         let clock = &self.client.context().clock;
         let metrics = cairn_telemetry::metrics::scrape(clock);
-        *self.found.lock() = self.symptoms.look(&metrics, clock.now() - self.started, clock.wall());
+        let mut found = self.symptoms.look(&metrics, clock.now() - self.started, clock.wall());
+        found.extend(of_network(&network_directories()));
+        *self.found.lock() = found;
     }
 
     async fn report(&mut self) -> Result<()> {
@@ -183,7 +189,7 @@ fn encode(problems: &[Problem], now: UnixMillis) -> JobReportRow {
 fn decode(report: &JobReportRow, subject: &str) -> Vec<Problem> {
     let problem = |(label, text): &(String, String)| {
         let kind = KINDS.into_iter().find(|kind| kind.label() == label).unwrap_or(ProblemKind::Unknown);
-        Problem { kind, scope: cairn_jobs::Scope::Other, text: format!("{subject}: {text}") }
+        Problem { kind, scope: kind.scope().max(cairn_jobs::Scope::Other), text: format!("{subject}: {text}") }
     };
     report.failed_buckets.iter().map(problem).collect()
 }
@@ -212,6 +218,12 @@ mod tests {
         let found = decode(&encode(&sent, UnixMillis(1)), "node 5");
         assert_eq!(found[0], Problem::new(ProblemKind::TaskPanicked, "node 5: a bug"));
         assert_eq!((found[1].kind, found[1].scope), (ProblemKind::Unknown, Scope::Other));
+    }
+
+    #[test]
+    fn a_notice_stays_a_notice() {
+        let sent = [Problem::new(ProblemKind::NetworkFileSystem, "NFS")];
+        assert!(decode(&encode(&sent, UnixMillis(1)), "node 5")[0].is_notice());
     }
 
     #[test]

@@ -17,7 +17,7 @@ const FAILED_SHARE_MAX: f64 = 0.01;
 const LIMIT_SHARE_MAX: f64 = 0.9;
 
 /// The kinds that a process can report about itself.
-pub(super) const KINDS: [ProblemKind; 7] = [
+pub(super) const KINDS: [ProblemKind; 8] = [
     ProblemKind::CertificateExpires,
     ProblemKind::DiskDamage,
     ProblemKind::JournalIncomplete,
@@ -25,6 +25,7 @@ pub(super) const KINDS: [ProblemKind; 7] = [
     ProblemKind::TaskPanicked,
     ProblemKind::RequestsFail,
     ProblemKind::LimitReached,
+    ProblemKind::NetworkFileSystem,
 ];
 
 /// An event that is a problem for some time after a counter has risen.

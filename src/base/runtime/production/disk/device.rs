@@ -42,7 +42,7 @@ impl Location {
 }
 
 /// Returns the line of the mount table for the mount that holds `file`.
-fn mount_of(file: &OwnedFd) -> Option<String> {
+pub(super) fn mount_of(file: &OwnedFd) -> Option<String> {
     let details = read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd())).ok()?;
     let id = details.lines().find_map(|line| line.strip_prefix("mnt_id:"))?.trim();
     let table = fs::read("/proc/self/mountinfo").ok()?;

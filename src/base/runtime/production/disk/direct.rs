@@ -8,9 +8,13 @@ use bytes::Bytes;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::{Errno, ReadWriteFlags};
 
+use super::network::magic_number;
 use crate::buffers::BufferPool;
 use crate::disk::SECTOR_BYTES;
+use crate::files::is_unsupported;
 use crate::limits::IO_SLICES_MAX;
+
+const FUSE_MAGIC_NUMBER: u32 = 0x6573_5546;
 
 /// Returns whether the file system of `probe` supports direct I/O; tmpfs and some overlay file systems do not. Tests
 /// this by creating the file `probe`. If the device is full, tries to open the file `existing` for direct I/O instead.
@@ -39,7 +43,7 @@ pub(super) fn is_supported(probe: &Path, existing: &Path) -> io::Result<bool> {
     };
     match result {
         Ok(()) => Ok(true),
-        Err(Errno::INVAL | Errno::OPNOTSUPP) => Ok(false),
+        Err(errno) if is_unsupported(errno) => Ok(false),
         Err(error) => Err(error.into()),
     }
 }
@@ -108,11 +112,22 @@ pub(super) fn write_all(file: &OwnedFd, mut offset: u64, pieces: &[Bytes], is_sy
     Ok(())
 }
 
+/// Returns whether a write with `RWF_DSYNC` can succeed without being durable. If a FUSE file system bypasses the page
+/// cache (`direct_io`, or virtiofs without a cache), Linux sends it no sync, but only a flag that few of them read.
+pub(super) fn may_ignore_dsync(file: impl AsFd) -> bool {
+    magic_number(file) == FUSE_MAGIC_NUMBER
+}
+
+/// Returns whether the error of `preadv2` or `pwritev2` means that the call or its flag is missing.
+pub(super) fn lacks_flags(errno: Errno) -> bool {
+    matches!(errno, Errno::NOSYS | Errno::OPNOTSUPP)
+}
+
 /// Calls `pwritev2`. That system call is missing under QEMU's emulation and before Linux 4.6. There, this function
 /// calls `pwritev` instead, followed by `fdatasync` if `flags` ask for a durable write.
 fn write_once(file: &OwnedFd, slices: &[IoSlice<'_>], offset: u64, flags: ReadWriteFlags) -> Result<usize, Errno> {
     match rustix::io::pwritev2(file, slices, offset, flags) {
-        Err(Errno::NOSYS) => {
+        Err(errno) if lacks_flags(errno) => {
             let count = rustix::io::pwritev(file, slices, offset)?;
             if flags.contains(ReadWriteFlags::DSYNC) {
                 rustix::fs::fdatasync(file)?;

@@ -13,6 +13,7 @@ use rustix::io::{Errno, ReadWriteFlags};
 use super::{Inner, direct};
 use crate::buffers::scratch;
 use crate::disk::{File, ReadMode, SECTOR_BYTES};
+use crate::files::is_unsupported;
 use crate::limits::BUFFER_BYTES_MIN;
 
 #[derive(Clone)]
@@ -70,7 +71,7 @@ impl RealFile {
 fn allocate(file: &OwnedFd, len: u64) -> io::Result<()> {
     match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, len) {
         // The file system does not support preallocation. Just set the length.
-        Err(Errno::OPNOTSUPP) => Ok(rustix::fs::ftruncate(file, len)?),
+        Err(errno) if is_unsupported(errno) => Ok(rustix::fs::ftruncate(file, len)?),
         result => Ok(result?),
     }
 }
@@ -82,7 +83,10 @@ impl Handles {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "a write must begin and end at a sector boundary"));
         }
         let pieces = if self.disk.is_direct { direct::align(&self.disk.pool, pieces) } else { pieces };
-        direct::write_all(&self.direct, offset, &pieces, is_synced)?;
+        direct::write_all(&self.direct, offset, &pieces, is_synced && !self.disk.may_ignore_dsync)?;
+        if is_synced && self.disk.may_ignore_dsync {
+            rustix::fs::fdatasync(&self.direct)?;
+        }
         self.disk.counters.written_bytes.increment(len);
         self.disk.counters.syncs.increment(u64::from(is_synced));
         Ok(())
@@ -188,7 +192,7 @@ impl File for RealFile {
                 self.0.disk.counters.read_bytes.increment(len as u64);
                 Ok(bytes)
             }
-            Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS | Errno::INTR) => Ok(None),
+            Err(errno) if matches!(errno, Errno::AGAIN | Errno::INTR) || direct::lacks_flags(errno) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }

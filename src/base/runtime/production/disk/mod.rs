@@ -12,6 +12,8 @@
 mod device;
 mod direct;
 mod file;
+mod network;
+mod probe;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -28,8 +30,10 @@ use rustix::fs::{FlockOperation, Mode, OFlags};
 
 use self::device::Location;
 use self::file::RealFile;
+pub(super) use self::probe::{network_directories, probe};
 use crate::buffers::BufferPool;
 use crate::disk::{Disk, File, Space, check_name};
+use crate::files::name_if_missing;
 use crate::limits::{DISK_POOL_BYTES, DISK_QUEUE_MAX, DISK_THREADS, DISK_WRITE_THREADS};
 use crate::threads::ThreadPool;
 
@@ -47,6 +51,8 @@ struct Inner {
     label: String,
     location: Location,
     is_direct: bool,
+    /// Whether a durable write needs an `fdatasync` of its own.
+    may_ignore_dsync: bool,
     threads: ThreadPool,
     /// Threads for writes and syncs of files.
     writers: ThreadPool,
@@ -112,14 +118,12 @@ impl RealDisk {
         }
         let lock = lock(root)?;
         let is_direct = direct::is_supported(&root.join(PROBE_NAME), &root.join(LOCK_NAME)).map_err(io)?;
-        if !is_direct {
-            tracing::warn!(path = %root.display(), "no direct I/O on this file system: writes use the page cache");
-        }
         let label = root.display().to_string();
         Ok(Self(Arc::new(Inner {
             root: root.to_owned(),
             location: Location::of(&lock).map_err(io)?,
             is_direct,
+            may_ignore_dsync: direct::may_ignore_dsync(&lock),
             threads: ThreadPool::start("disk", DISK_THREADS, DISK_QUEUE_MAX).map_err(io)?,
             writers: ThreadPool::start("disk-write", DISK_WRITE_THREADS, DISK_QUEUE_MAX).map_err(io)?,
             pool: BufferPool::new(pool_bytes),
@@ -156,7 +160,7 @@ fn lock(root: &Path) -> Result<OwnedFd, OpenDiskError> {
     match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(file),
         Err(rustix::io::Errno::WOULDBLOCK) => Err(OpenDiskError::InUse { path: root.to_owned() }),
-        Err(error) => Err(OpenDiskError::Io { path: root.to_owned(), source: error.into() }),
+        Err(error) => Err(OpenDiskError::Io { path: root.to_owned(), source: name_if_missing("flock", error.into()) }),
     }
 }
 
@@ -208,7 +212,8 @@ impl Inner {
         let mut folders = self.folders.lock();
         while let Some(folder) = folders.changed.first().cloned() {
             folders.open(&folder)?;
-            rustix::fs::fsync(&folders.open[&folder])?;
+            rustix::fs::fsync(&folders.open[&folder])
+                .map_err(|error| name_if_missing("fsync of folders", error.into()))?;
             self.counters.syncs.increment(1);
             folders.changed.pop_first();
         }

@@ -131,7 +131,8 @@ impl Files {
             return Ok(());
         }
         let mut options = IngestExternalFileOptions::default();
-        options.set_move_files(true);
+        // RocksDB moves a file with a hard link. It would fail on exFAT, which answers that call with `EPERM`.
+        options.set_move_files(fs::hard_link(&self.paths[0], self.folder.join("link")).is_ok());
         engine.db.ingest_external_file_opts(&options, self.paths.clone()).map_err(io_error)
     }
 }

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 pub use self::volume::SimVolume;
 use self::volume::Volume;
 use crate::disk::{Disk, Space};
-use crate::files::{FileId, FileSystem, FolderLock, IdleBuffers, Names, WriteMode};
+use crate::files::{FileId, FileSystem, Findings, FolderLock, IdleBuffers, Names, WriteMode};
 use crate::kv::Kv;
 use crate::production::{KvBudget, KvProfile, OpenDiskError, OpenKvError};
 use crate::tasks::BoxFuture;
@@ -119,6 +119,14 @@ impl FileSystem for SimFiles {
 
     fn try_lock(&self, folder: &Path) -> Result<FolderLock, TryLockError> {
         self.at(folder, Volume::try_lock)
+    }
+
+    fn probe(&self, _: &Path) -> Arc<Findings> {
+        Arc::default()
+    }
+
+    fn network_directories(&self) -> Vec<(PathBuf, String)> {
+        Vec::new()
     }
 
     fn open_disk(&self, folder: &Path, _: IdleBuffers) -> Result<Arc<dyn Disk>, OpenDiskError> {

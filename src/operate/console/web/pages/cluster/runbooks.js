@@ -291,6 +291,12 @@ export const RUNBOOKS = {
     manual: "doubts.md#When Cairn is in doubt",
     steps: ["Send no real clients here. Delete the copy when you are done."],
   },
+  network_file_system: {
+    title: "A data directory is on a network file system",
+    short: "Network file system",
+    manual: "status.md#Notices that stay",
+    steps: ["Move the directory to a local disk.", "Until then, keep a copy of the data elsewhere."],
+  },
   task_panicked: {
     title: "A task has ended because of a bug",
     short: "Task panicked",
