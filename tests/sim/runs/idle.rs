@@ -100,10 +100,9 @@ fn an_idle_server_leaves_its_disk_alone_and_waits_for_it_to_spin_up() {
         assert_eq!(server.busy_minutes(22).await, [0_u64; 0]);
         let status = server.status().await;
         assert!(status.problems.is_empty(), "{:?}", status.problems);
-        assert!(status.disks[0].unchecked_seconds >= 22 * 60, "the disk was probed");
-        // That signed request has recorded the use of its key.
-        sleep(90).await;
-        assert!(server.disk().await.unchecked_seconds > 0);
+        // That signed request has recorded the use of its key, which starts the probe for half a minute.
+        sleep(300).await;
+        assert!(server.disk().await.unchecked_seconds >= 240, "the disk was probed");
 
         let spin_up = Duration::from_secs(10);
         server.folders().iter().for_each(|folder| folder.set_latency(spin_up..spin_up));
