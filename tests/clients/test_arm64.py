@@ -10,7 +10,7 @@ import zlib
 import pytest
 
 from harness.disks import wait_for_active_disks
-from harness.kept_data import CUSTOMER, ENCRYPTIONS, describe, fill
+from harness.kept_data import CUSTOMER, ENCRYPTIONS, describe, fill, shrink
 from harness.processes import cairn_binary, run
 from harness.releases import running
 from harness.waiting import wait_until
@@ -78,7 +78,7 @@ def test_a_killed_server_opens_on_the_other_architecture_also_without_two_disks(
 
 
 def test_versions_locks_and_open_uploads_of_a_cluster_open_on_amd64(own_cluster):
-    fill(own_cluster.start().s3())
+    fill(shrink(own_cluster).start().s3())
     written = describe(own_cluster.s3())
     own_cluster.kill_everything()
     with running(BUILDS["amd64"]):
