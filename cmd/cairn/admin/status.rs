@@ -85,6 +85,10 @@ fn summary(page: &StatusPage, to: &mut String) -> fmt::Result {
         None => writeln!(to, "usable space: unknown")?,
     }
     page.pools.iter().try_for_each(|line| pool(line, to))?;
+    // The verdict rests on an old state of such a disk. A younger state is not worth a line.
+    for line in page.disks.iter().filter(|line| line.unchecked_seconds >= 60) {
+        writeln!(to, "disk {}: {}", line.disk, idle(line.unchecked_seconds))?;
+    }
     may_fail::summary(page.may_fail.as_ref(), to)?;
     page.backup.iter().try_for_each(|line| backup(line, to))?;
     if let Some(upgrade) = &page.upgrade {
@@ -146,7 +150,7 @@ fn disk(line: &DiskLine, to: &mut String) -> fmt::Result {
             let capacity = gib(line.capacity_bytes);
             let idle = match line.unchecked_seconds {
                 0 => String::new(),
-                seconds => format!(", idle and last checked {} min ago", seconds.div_ceil(60)),
+                seconds => format!(", {}", idle(seconds)),
             };
             writeln!(
                 to,
@@ -156,6 +160,10 @@ fn disk(line: &DiskLine, to: &mut String) -> fmt::Result {
             )
         }
     }
+}
+
+fn idle(unchecked_seconds: u64) -> String {
+    format!("idle and last checked {} min ago", unchecked_seconds.div_ceil(60))
 }
 
 fn pool(line: &PoolLine, to: &mut String) -> fmt::Result {
