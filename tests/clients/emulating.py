@@ -16,12 +16,14 @@ FORMATS = Path("/proc/sys/fs/binfmt_misc")
 DEBIANS_RULE = Path("/usr/lib/binfmt.d/qemu-aarch64.conf")
 NEW_MOUNT_NAMESPACE = 0x0002_0000
 NEW_USER_NAMESPACE = 0x1000_0000
+# With all 2^32 ids, runc would not notice the namespace, and would fail to set the rules for devices.
+IDS = 1 << 16
 
 
 def enter_namespaces() -> None:
-    """Moves this process into new namespaces in which every user keeps its id. Only a process outside may write such
+    """Moves this process into new namespaces in which users keep their ids. Only a process outside may write such
     a map, so a child does that."""
-    maps = f'read _ && for kind in uid gid; do echo "0 0 4294967295" > /proc/{os.getpid()}/${{kind}}_map; done'
+    maps = f'read _ && for kind in uid gid; do echo "0 0 {IDS}" > /proc/{os.getpid()}/${{kind}}_map; done'
     with subprocess.Popen(["sh", "-c", maps], stdin=subprocess.PIPE) as mapper:
         if ctypes.CDLL(None, use_errno=True).unshare(NEW_USER_NAMESPACE | NEW_MOUNT_NAMESPACE) != 0:
             raise OSError(ctypes.get_errno(), "cannot make a user namespace")

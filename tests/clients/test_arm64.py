@@ -1,5 +1,5 @@
-"""Data that moves between arm64 and amd64. The tested binary is for arm64, and QEMU runs it (`emulating.py`).
-CAIRN_NATIVE_BIN names a binary for amd64."""
+"""The images for arm64, and data that moves between the architectures. The tested binary is for arm64, and QEMU runs it
+(`emulating.py`). CAIRN_NATIVE_BIN names a binary for amd64."""
 
 import base64
 import hashlib
@@ -7,11 +7,13 @@ import os
 import shutil
 import zlib
 
+import boto3
 import pytest
 
 from harness.disks import wait_for_active_disks
+from harness.images import CAIRN, CAIRN_MINIO
 from harness.kept_data import CUSTOMER, ENCRYPTIONS, describe, fill, shrink
-from harness.processes import cairn_binary, run
+from harness.processes import ROOT_ACCESS_KEY, ROOT_SECRET_KEY, cairn_binary, free_port, http_status, run
 from harness.releases import running
 from harness.waiting import wait_until
 
@@ -83,3 +85,36 @@ def test_versions_locks_and_open_uploads_of_a_cluster_open_on_amd64(own_cluster)
     own_cluster.kill_everything()
     with running(BUILDS["amd64"]):
         assert describe(own_cluster.start().s3()) == written
+
+
+@pytest.mark.xdist_group("images")
+@pytest.mark.parametrize("image", [CAIRN, CAIRN_MINIO])
+def test_a_container_of_the_image_stores_and_returns_an_object(image, podman, seeded_random):
+    address = f"127.0.0.1:{free_port()}"
+    names = ("CAIRN_ROOT_ACCESS_KEY", "CAIRN_ROOT_SECRET_KEY")
+    command = [image, "server", "--data=/data", f"--listen={address}"]
+    if image == CAIRN_MINIO:
+        names = ("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD")
+        # Through the image's shell, as many compose files do.
+        command = [
+            "--entrypoint=sh",
+            image,
+            "-c",
+            f"mkdir -p /data/one && exec minio server /data/one --address {address}",
+        ]
+    options = [f"--env={names[0]}={ROOT_ACCESS_KEY}", f"--env={names[1]}={ROOT_SECRET_KEY}", "--volume=/data"]
+    options += [f"--env=CAIRN_{port}_LISTEN=127.0.0.1:{free_port()}" for port in ("ADMIN", "CONSOLE")]
+    # The user namespace of `emulating.py` may neither make a bridge nor mount a new /sys.
+    options += ["--network=host", "--volume=/sys:/sys:ro", "--env=QEMU_CPU", "--env=QEMU_PAGESIZE"]
+    assert podman("inspect", "--format={{.Architecture}}", image).stdout == b"arm64\n"
+    podman("run", "--detach", "--name=emulated", *options, *command)
+    try:
+        wait_until(lambda: http_status(f"http://{address}") == 403, "the container serves S3")
+        s3 = boto3.Session(ROOT_ACCESS_KEY, ROOT_SECRET_KEY).client("s3", "us-east-1", endpoint_url=f"http://{address}")
+        body = seeded_random.randbytes(1 << 20)
+        s3.create_bucket(Bucket="packed")
+        s3.put_object(Bucket="packed", Key="object", Body=body)
+        assert s3.get_object(Bucket="packed", Key="object")["Body"].read() == body
+    finally:
+        print(podman("logs", "emulated").stderr.decode())
+        podman("rm", "--force", "--volumes", "--time=0", "emulated")

@@ -30,7 +30,7 @@ const CODECS: &str = "--package cairn-erasure --package cairn-md5 --package cair
 const CHECKSUMS: &str = "--package cairn-types --package cairn-s3 -- digest:: checksum:: auth::tests::examples";
 
 /// The data of every release, data that moves between the architectures, and the packages and images.
-const FILES: [&str; 5] = ["test_kept_data.py", "test_format_0.py", "test_arm64.py", "test_package.py", "test_image.py"];
+const FILES: [&str; 4] = ["test_kept_data.py", "test_format_0.py", "test_arm64.py", "test_package.py"];
 
 impl Machine {
     fn stage(self, subject: &str, mut command: Command) -> (String, Command) {
