@@ -85,7 +85,7 @@ pub async fn restore(
         Some(Rehearsal::ClonedMachine) | None => with_added_directories(data),
     };
     files::create_dir_all(&target).with_context(|| format!("cannot create {}", target.display()))?;
-    crate::probe_directory(&target)?;
+    crate::probe::refuse_if_lacking(&target)?;
     let _lock = files::try_lock(&target)
         .with_context(|| format!("cannot lock {}: is another restore running?", target.display()))?;
     if let Some(old) = old_members(&header, data).await?.first().filter(|_| !replaces) {
