@@ -1,5 +1,5 @@
 """Real file systems that hang, fill up or are small, and processes without free file descriptors. Each trouble must
-end by itself when its cause is gone."""
+end by itself when its cause is gone. Also file systems that lack some calls (docs/deploy/file-systems.md)."""
 
 import contextlib
 import http.client
@@ -9,12 +9,15 @@ from pathlib import Path
 
 import pytest
 
+from harness import file_systems
 from harness.devices import MIB, Device
-from harness.disks import mount, unmount, wait_for_active_disks
-from harness.load import Load, assert_all_read, create_bucket, put_all, put_when_possible
+from harness.disks import disk_lines, mount, unmount, wait_for_active_disks
+from harness.healing import wait_for_three_voters
+from harness.load import Load, assert_all_read, create_bucket, multipart_object, put_all, put_when_possible
 from harness.machines import UNITS
-from harness.processes import http_status, pid_alive, run
+from harness.processes import cairn_binary, http_status, pid_alive, root_environment, run
 from harness.raw_http import connect
+from harness.restores import finish_restore, restore_backup
 from harness.waiting import DEADLINE_SECONDS, wait_until
 
 pytestmark = [
@@ -37,8 +40,7 @@ def new_device(tmp_path):
 
 def start_on(device, server):
     """Starts a server with a single disk, in a folder of the device."""
-    server.disk_count, server.data = 1, device.path
-    return server.start()
+    return start_in(device.path, server)
 
 
 def objects(prefix):
@@ -241,3 +243,224 @@ def test_with_the_marker_file_of_the_systemd_unit_empty_directories_make_no_seco
     unmount(server.disks())
     server.extra = ["--create-cluster", "true"]
     assert server.start().s3().list_buckets()["Buckets"] == []
+
+
+@pytest.fixture
+def mounted(tmp_path):
+    """A function that mounts one of `file_systems`. Name this fixture before the server, as `new_device`."""
+    with contextlib.ExitStack() as mounts:
+
+        def mount_one(kind, *arguments, **options):
+            folder = tmp_path / f"mount-{len(list(tmp_path.glob('mount-*')))}"
+            return mounts.enter_context(getattr(file_systems, kind)(folder, *arguments, **options))
+
+        yield mount_one
+
+
+def launch_in(folder, server):
+    server.disk_count, server.data = 1, folder
+    return server.launch()
+
+
+def start_in(folder, server):
+    server.disk_count, server.data = 1, folder
+    return server.start()
+
+
+def notices(admin, kind="network_file_system"):
+    return [line["text"] for line in admin.status()["notices"] if line["kind"] == kind]
+
+
+NO_DIRECT, NO_FALLOCATE, NO_LINKS = "no direct I/O", "no fallocate", "no hard links"
+NO_DSYNC, NO_NOWAIT, OPEN_MODE = "no reliable RWF_DSYNC", "no RWF_NOWAIT", "the mode 777 instead of 600"
+# The lines of the log for each file system. The kernel's version decides about `NO_NOWAIT`.
+REMARKS = {
+    "overlayfs": set(),
+    "zfs_fuse": {NO_FALLOCATE, NO_DSYNC},
+    "exfat": {NO_FALLOCATE, NO_DSYNC, NO_LINKS, OPEN_MODE},
+    "pass_through": {NO_DIRECT, NO_FALLOCATE, NO_DSYNC, NO_LINKS},
+}
+# exFAT would take these for one name, or refuse them.
+ODD_KEYS = ["case", "CASE", 'a:b*c?"d<e>f|g\\h', "dot."]
+
+
+@pytest.mark.parametrize("kind", REMARKS)
+def test_objects_survive_a_kill_and_each_fallback_has_one_line_in_the_log(mounted, own_server, kind):
+    server = start_in(mounted(kind), own_server)
+    bucket = create_bucket(server)
+    sizes = [0, 1024, 8_000, BLOB, 3 * MIB]
+    expected = put_all(
+        server, bucket, [*((f"size/{size}", size) for size in sizes), *((key, BLOB) for key in ODD_KEYS)]
+    )
+    expected |= multipart_object(server, bucket)
+    assert server.admin.command("metadata", "backup", "-").stdout
+    assert_survives_a_kill(server, bucket, expected)
+    assert_survives_a_kill(server, bucket, assert_recovers(server, bucket, expected))
+
+    log, starts = whole_log(server), 3
+    for remark in (NO_DIRECT, NO_FALLOCATE, NO_LINKS, NO_DSYNC, OPEN_MODE):
+        assert log.count(remark) == (starts if remark in REMARKS[kind] else 0), remark
+    assert log.count(NO_NOWAIT) in (0, starts)
+    assert not list(server.disks()[0].glob(".cairn-probe-*")) and not notices(server.admin)
+
+
+@pytest.mark.parametrize("kind", REMARKS)
+def test_a_backup_is_restored_and_its_shards_reach_new_members(mounted, own_server, kind):
+    """A new member gets the restored rows as a snapshot. RocksDB takes that in with hard links, if there are any."""
+    server = start_in(mounted(kind), own_server)
+    bucket = create_bucket(server)
+    expected = put_all(server, bucket, objects("before"))
+    server.admin.command("metadata", "backup", backup := server.directory / "backup")
+    restore_backup(server, backup)
+    finish_restore(server)
+    assert server.stop() == 0
+    server.disk_count = 3
+    wait_for_three_voters(server.start())
+    assert_all_read(server, bucket, expected | put_when_possible(server, bucket, objects("after")))
+
+
+def test_a_file_system_without_page_cache_gets_a_sync_for_each_upload(mounted, own_server):
+    """Linux turns `RWF_DSYNC` into no sync there, so an acknowledged object would not survive a power cut."""
+    folder = mounted("pass_through", {"page cache": "EINVAL"})
+    server = start_in(folder, own_server)
+    bucket = create_bucket(server)
+    put_all(server, bucket, [("first", BLOB)])
+    for number in range(3):
+        known = len((folder.parent / "mount.log").read_text())
+        put_all(server, bucket, [(f"next/{number}", BLOB)])
+        synced = (folder.parent / "mount.log").read_text()[known:]
+        assert "/fragments/" in synced and "/metadata/log/" in synced, synced
+
+
+# The call that the pass-through refuses, its error, and the name in Cairn's message.
+MISSING_CALLS = [
+    ("fsync of a folder", "EINVAL", "fsync of folders"),
+    ("fsync", "EINVAL", "fsync of files"),
+    ("fdatasync", "EOPNOTSUPP", "fdatasync"),
+    ("flock", "ENOLCK", "flock"),
+    ("fcntl", "EOPNOTSUPP", "fcntl(F_SETLK)"),
+    ("ftruncate", "ENOSYS", "ftruncate"),
+    ("rename", "ENOSYS", "rename"),
+    ("mkdir", "EOPNOTSUPP", "mkdir"),
+    ("rmdir", "ENOSYS", "rmdir"),
+    ("unlink", "EOPNOTSUPP", "unlink"),
+    ("getdents", "ENOSYS", "getdents"),
+    ("statfs", "ENOSYS", "statfs"),
+    ("create", "EOPNOTSUPP", "open"),
+    ("read", "EINVAL", "pread"),
+    ("write", "EOPNOTSUPP", "pwrite"),
+]
+NO_FOLDER_SYNC = {"fsync of a folder": "EINVAL"}
+
+
+def refusal_of(directory, call="fsync of folders"):
+    return f"cannot use {directory}: the file system lacks {call}, "
+
+
+def failure_of(*words):
+    done = run([cairn_binary(), *words], root_environment(), seconds=DEADLINE_SECONDS, check=False)
+    assert done.returncode == 1, done
+    return done.stderr.decode()
+
+
+@pytest.mark.parametrize(("call", "error", "name"), MISSING_CALLS, ids=[call for call, _, _ in MISSING_CALLS])
+def test_a_new_directory_is_refused_with_the_name_of_the_missing_call(mounted, own_server, tmp_path, call, error, name):
+    (stored := tmp_path / "backing" / "disk1").mkdir(parents=True)
+    server = launch_in(mounted("pass_through", {call: error}, backing=stored.parent), own_server)
+    assert server.daemon.wait() == 1
+    assert refusal_of(server.disks()[0], name) in server.logs() and "another file system" in server.logs()
+    # Without these two calls, the probe cannot delete its own files.
+    left = set(stored.glob(".cairn-probe-*")) if call in ("rmdir", "unlink") else set()
+    wait_until(lambda: set(stored.iterdir()) == left, "the directory is empty")
+
+
+@pytest.mark.parametrize(("error", "text"), [("ENOSPC", "No space"), ("EROFS", "Read-only"), ("EIO", "Input/output")])
+def test_another_error_is_not_taken_for_a_missing_call(mounted, own_server, error, text):
+    server = launch_in(mounted("pass_through", {"write": error}), own_server)
+    assert server.daemon.wait() == 1
+    assert f"cannot write {server.disks()[0]}/cluster-key: {text}" in server.logs() and "lacks" not in server.logs()
+
+
+def test_a_used_directory_is_not_refused_but_the_log_names_the_missing_call(mounted, own_server):
+    home = own_server.directory
+    server = start_in(home, own_server)
+    bucket = create_bucket(server)
+    expected = put_all(server, bucket, objects("before"))
+    assert server.stop() == 0
+
+    start_in(mounted("pass_through", {"rmdir": "ENOSYS"}, backing=home), server)
+    assert "may fail: the file system lacks rmdir" in whole_log(server)
+    assert_all_read(server, bucket, expected)
+    assert server.stop() == 0
+
+    launch_in(mounted("pass_through", NO_FOLDER_SYNC, backing=home), server)
+    message = f"{server.disks()[0]} may fail: the file system lacks fsync of folders"
+    wait_until(lambda: message in whole_log(server), "the log names the call")
+    server.kill()
+    assert_all_read(start_in(home, server), bucket, expected)
+    assert not list(server.disks()[0].glob(".cairn-probe-*"))
+
+
+def test_later_disks_restores_and_new_clusters_are_probed_too(mounted, own_server):
+    folder, server = mounted("pass_through", NO_FOLDER_SYNC), start_in(own_server.directory, own_server)
+    node = str(disk_lines(server)[1]["node"])
+    assert refusal_of(folder) in server.admin.refusal("disk", "add", node, folder)
+
+    # The files of a probe that has crashed do not make a directory count as used.
+    (added := server.directory / "added" / ".cairn-probe-0123456789abcdef.folder").mkdir(parents=True)
+    added.with_suffix(".file").touch()
+    server.admin.show("disk", "add", node, added.parent)
+    assert not list(added.parent.glob(".cairn-probe-*"))
+
+    assert refusal_of(folder) in failure_of("cluster", "up", "--dir", folder)
+    server.admin.command("metadata", "backup", backup := server.directory / "backup")
+    assert server.stop() == 0
+    moved = mounted("pass_through", NO_FOLDER_SYNC, backing=server.directory) / "disk1"
+    restore = ["admin", "metadata", "restore", backup, "--replace", "--cluster-key-file", moved / "cluster-key"]
+    assert refusal_of(moved) in failure_of(*restore, "--data", moved)
+
+    server.disk_count = 2
+    server.disks()[1].symlink_to(folder)
+    server.start()
+    wait_until(lambda: refusal_of(server.disks()[1]) in whole_log(server), "the configured disk is refused")
+    wait_until(lambda: not any(folder.iterdir()), "the directory is empty")
+
+
+def test_a_server_on_a_network_file_system_has_a_notice_and_passes_the_check(mounted, own_server):
+    server = start_in(mounted("pass_through", {}, "sshfs"), own_server)
+    (text,) = wait_until(lambda: notices(server.admin), "the status has the notice")
+    assert f"{server.disks()[0]} is on a network file system (sshfs)" in text
+    assert text in server.admin.command("status").stdout.decode()
+    wait_until(lambda: server.admin.command("status", "--check", check=False).returncode == 0, "the check passes")
+    assert whole_log(server).count("this is a network file system (sshfs)") == 1
+
+
+def test_the_nodes_of_a_cluster_refuse_a_directory_and_report_a_network_file_system(mounted, own_cluster):
+    cluster = own_cluster
+    cluster.metadata_count, cluster.storage_count, cluster.gateway_count, cluster.replicator_count = 1, 1, 1, 1
+    cluster.start()
+    nodes = [cluster.process(name) for name in ("metadata-1", "storage-1")]
+    share = mounted("pass_through", {}, "rclone", backing=cluster.directory / "share")
+    for node in nodes:
+        cluster.stop_processes([node])
+        (directory,) = map(Path, node["data"])
+        directory.rename(cluster.directory / "share" / node["name"])
+        directory.symlink_to(share / node["name"])
+        cluster.start_processes([node])
+    found = wait_until(lambda: len(texts := notices(cluster.admin)) == 2 and texts, "the gateway has both notices")
+    for node in nodes:
+        assert any(
+            f"({node['name']}): {node['data'][0]} is on a network file system (rclone)" in text for text in found
+        )
+    assert not any(line["kind"] == "network_file_system" for line in cluster.admin.status()["problems"])
+
+    folder, (directory,) = mounted("pass_through", NO_FOLDER_SYNC), map(Path, nodes[0]["data"])
+    cluster.stop_processes([cluster.process("metadata-1")])
+    directory.unlink()
+    directory.symlink_to(folder)
+    done = run([cairn_binary(), "metadata", "--config", nodes[0]["config"]], seconds=DEADLINE_SECONDS, check=False)
+    assert done.returncode == 1 and refusal_of(directory) in done.stderr.decode(), done.stderr
+    assert not any(folder.iterdir())
+    directory.unlink()
+    directory.symlink_to(share / "metadata-1")
+    cluster.start_processes([nodes[0]])

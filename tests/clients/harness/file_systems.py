@@ -91,7 +91,9 @@ def pass_through(
 
     `missing` maps each call that fails to the name of its error. The calls are `O_DIRECT`, `fallocate`, `link`,
     `chown`, `chmod`, `mkdir`, `rmdir`, `rename`, `unlink`, `ftruncate`, `fsync`, `fdatasync`, `fsync of a folder`,
-    `flock`, `fcntl`, `getdents`, `statfs`, `read` and `write`. The kernel turns `ENOSYS` of a sync into success."""
+    `flock`, `fcntl`, `getdents`, `statfs`, `create`, `read` and `write`. Linux turns `ENOSYS` of a sync into success.
+    With the entry `page cache`, the kernel passes each write straight on, as for mergerfs with `direct_io`.
+    `folder/mount.log` gets a line `synced PATH` for each sync of a file."""
     backing = backing or folder / "backing"
     backing.mkdir(parents=True, exist_ok=True)
     program = [DEBIANS_PYTHON, "-I", Path(__file__).with_name("pass_through.py"), backing, folder / "mounted", subtype]

@@ -10,7 +10,6 @@ import errno
 import os
 import sys
 from collections.abc import Callable
-from typing import Any
 
 import fusepy
 
@@ -34,7 +33,7 @@ class AllOperations(ctypes.Structure):
 
 
 class Mount(fusepy.FUSE):
-    def create(self, path: bytes, mode: int, file: Any) -> int:
+    def create(self, path: bytes, mode: int, file: FILE) -> int:
         # fusepy does not pass on the flags of a new file.
         if file.contents.flags & os.O_DIRECT:
             self.operations.require("O_DIRECT")
@@ -43,7 +42,7 @@ class Mount(fusepy.FUSE):
     def flock(self, path: bytes, _file: int, _operation: int) -> int:
         return self.operations("flock", path.decode())
 
-    def fallocate(self, path: bytes, mode: int, offset: int, length: int, file: Any) -> int:
+    def fallocate(self, path: bytes, mode: int, offset: int, length: int, file: FILE) -> int:
         return self.operations("fallocate", path.decode(), mode, offset, length, file.contents.fh)
 
 
@@ -54,7 +53,7 @@ class PassThrough(fusepy.Operations):
         self.flock = True if "flock" in missing else None
         self.lock = True if "fcntl" in missing else None
 
-    def __call__(self, operation: str, path: str, *arguments: Any) -> Any:
+    def __call__(self, operation: str, path: str, *arguments: object) -> object:
         is_datasync = operation == "fsync" and arguments[0]
         self.require("fdatasync" if is_datasync else CALL_OF.get(operation, operation))
         return super().__call__(operation, self.backing + path, *arguments)
@@ -63,7 +62,7 @@ class PassThrough(fusepy.Operations):
         if call in self.missing:
             raise fusepy.FuseOSError(self.missing[call])
 
-    def as_caller(self, path: str, make: Callable[[], Any]) -> Any:
+    def as_caller(self, path: str, make: Callable[[], int | None]) -> int | None:
         """Makes a file or folder, and gives it to the calling user."""
         made = make()
         os.chown(path, *fusepy.fuse_get_context()[:2])
@@ -82,7 +81,7 @@ class PassThrough(fusepy.Operations):
             self.require("O_DIRECT")
         return os.open(path, flags & ~os.O_DIRECT)
 
-    def create(self, path: str, mode: int, file: Any = None) -> int:
+    def create(self, path: str, mode: int, file: int | None = None) -> int:
         return self.as_caller(path, lambda: os.open(path, os.O_RDWR | os.O_CREAT, mode))
 
     def mkdir(self, path: str, mode: int) -> None:
@@ -107,6 +106,7 @@ class PassThrough(fusepy.Operations):
 
     def fsync(self, path: str, is_datasync: int, file: int) -> None:
         os.fdatasync(file)
+        print("synced", path, flush=True)
 
     def release(self, path: str, file: int) -> None:
         os.close(file)
@@ -129,6 +129,7 @@ def main(backing: str, mount_point: str, subtype: str, *refusals: str) -> None:
     fusepy.fuse_operations = AllOperations
     os.umask(0)
     options = {"allow_other": True, "default_permissions": True, "use_ino": True, "big_writes": True}
+    options["direct_io"] = "page cache" in missing
     Mount(PassThrough(backing, missing), mount_point, foreground=True, subtype=subtype, **options)
 
 
