@@ -161,8 +161,8 @@ pub fn try_lock(folder: &Path) -> Result<FolderLock, TryLockError> {
     current().try_lock(folder)
 }
 
-/// Tries the calls that disks and engines need in an existing folder, and leaves nothing behind. Logs each fallback once
-/// for a folder. While somebody holds the findings, the folder counts as in use, and is not probed again.
+/// Tries the calls that disks and engines need in an existing folder, and leaves nothing behind. Logs each fallback
+/// once for a folder. While somebody holds the findings, the folder counts as in use, and is not probed again.
 pub fn probe(folder: &Path) -> Arc<Findings> {
     current().probe(folder)
 }

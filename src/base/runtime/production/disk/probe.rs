@@ -189,7 +189,7 @@ impl Remark {
                 "no fallocate on this file system: space may not be reserved, so keep the device from filling up"
             ),
             Self::NoSyncedWrites => {
-                tracing::info!(%path, "no reliable RWF_DSYNC on this file system: fdatasync follows each durable write");
+                tracing::info!(%path, "no reliable RWF_DSYNC on this file system: durable writes use fdatasync");
             }
             Self::NoReadsWithoutWaiting => {
                 tracing::info!(%path, "no RWF_NOWAIT on this file system: cached reads go through the disk's threads");
