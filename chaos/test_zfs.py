@@ -18,7 +18,6 @@ from harness.zfs_pool import zfs_pool
 
 pytestmark = [
     pytest.mark.faults,
-    pytest.mark.alone,  # zfs-fuse cannot mount a pool while another one of the same name is mounted
     pytest.mark.timeout(600),
     pytest.mark.skipif("CAIRN_TEST_ENDPOINT" in os.environ, reason="starts its own processes"),
 ]

@@ -62,6 +62,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "faults: kills its own processes and wipes their data")
     config.addinivalue_line("markers", "kubernetes: needs the tools of Kubernetes; runs in one test process")
     config.addinivalue_line("markers", "alone: a load test; runs while no other test runs")
+    config.addinivalue_line("markers", "shared_store: uses the fixture `store`; set by itself")
     config.addinivalue_line("markers", "client(name): needs this client program or library")
     config.addinivalue_line("markers", "xdist_group(name): tests that must run in the same test process")
     config.pluginmanager.register(Distribution())
@@ -119,6 +120,9 @@ def pytest_itemcollected(item):
     """Keeps the cluster tests of `core` in one test process, so that only one shared cluster starts."""
     if kind_of(item) == "cluster" and item.stash[PART] is Part.CORE:
         item.add_marker(pytest.mark.xdist_group("cluster"))
+    # The part `arm64` selects by this mark.
+    if kind_of(item):
+        item.add_marker(pytest.mark.shared_store)
     # `make screenshots` selects by this word.
     if item.path.is_relative_to(CONSOLE) and ".examine(" in inspect.getsource(item.function):
         item.extra_keyword_matches.add("_looks_")

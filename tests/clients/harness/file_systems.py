@@ -63,7 +63,7 @@ mkdir /run/lock
 zfs-fuse --no-daemon --no-kstat-mount >&2 & daemon=$!
 trap 'umount --lazy mounted || true; kill -KILL $daemon' EXIT
 until_true zpool list
-zpool create -o cachefile=none -m "$PWD/mounted" cairn "$PWD/image"
+zpool create -o cachefile=none -m "$PWD/mounted" "cairn$$" "$PWD/image"
 hold
 """
 

@@ -60,17 +60,20 @@ pub(super) fn golden_vectors(places: &Places) -> Result<Vec<(String, Command)>> 
     Ok(stages)
 }
 
-/// Returns the stages of Python tests with their names.
+/// Returns the stages of Python tests with their names. Each has one test process, because a single emulated cluster
+/// keeps two cores busy.
 pub(super) fn client_tests(places: &Places, built: &Built) -> Result<Vec<(String, Command)>> {
     let pytest = |selection: &[&str]| -> Result<Command> {
         let mut pytest = clients::emulating_pytest(places, &built.binary_for(Part::Arm64))?;
         pytest.env("CAIRN_NATIVE_BIN", built.binary_for(Part::Core)).env("CAIRN_TEST_ARCHITECTURE", Arm64.name());
-        pytest.args(["--numprocesses", &Part::Arm64.workers().to_string(), "--dist", "loadgroup"]).args(selection);
+        pytest.args(selection);
         Ok(pytest)
     };
     let files = FILES.map(|name| format!("tests/clients/{name}"));
     Ok(vec![
         BOARD.stage("kept data and packages", pytest(&files.each_ref().map(String::as_str))?),
-        SERVER.stage("core", pytest(&["--part", Part::Core.name(), "--part", Part::Arm64.name()])?),
+        SERVER.stage("images and moved data", pytest(&["tests/clients/test_arm64.py"])?),
+        // An emulated process takes seconds to start, so leave out the tests that start a store of their own.
+        SERVER.stage("core", pytest(&["--part", Part::Core.name(), "-m", "shared_store"])?),
     ])
 }

@@ -25,13 +25,14 @@ const SLOW_PROOFS: &[&str] = &[
     "a_body_decrypts_to_the_same_bytes_in_pieces_of_any_size",
     "a_voter_that_stays_away_is_replaced_by_a_free_node",
     "alternating_growth_and_moves_converges",
-    "an_idle_server_",
     "both_numbers_agree_in_many_maps",
     "deleted_buckets_are_forgotten_even_while_a_session",
     "five_nodes_share_nine_shards_evenly",
     "moves_are_safe_and_terminate_after_any_events",
     "one_seed_keeps_every_promise_while_all_disks_are_lost",
     "resuming_gives_same_cells",
+    // These simulate minutes or hours of an idle server.
+    "runs::idle::",
     // These wait 5 s on the real clock.
     "a_call_on_a_silenced_stream_is_lost_and_the_stream_is_replaced",
     "a_damaged_index_is_rebuilt_at_the_next_start",
