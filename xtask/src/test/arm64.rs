@@ -29,8 +29,13 @@ const NEWEST: Machine = Machine { processor: "max", page_bytes: 16 << 10 };
 const CODECS: &str = "--package cairn-erasure --package cairn-md5 --package cairn-encryption";
 const CHECKSUMS: &str = "--package cairn-types --package cairn-s3 -- digest:: checksum:: auth::tests::examples";
 
-/// The data of every release, data that moves between the architectures, and the packages and images.
-const FILES: [&str; 4] = ["test_kept_data.py", "test_format_0.py", "test_arm64.py", "test_package.py"];
+/// The arguments of pytest for the data of every release. The stand-in would only read the same data again.
+const KEPT_DATA: [&str; 4] = [
+    "tests/clients/test_format_0.py::test_a_server_converts_its_data_at_its_start",
+    "tests/clients/test_format_0.py::test_cluster_up_converts_its_cluster_and_makes_the_certificates",
+    "tests/clients/test_kept_data.py",
+    "--deselect=tests/clients/test_kept_data.py::test_the_server_of_every_earlier_release_is_read_back_whole[stand-in",
+];
 
 impl Machine {
     fn stage(self, subject: &str, mut command: Command) -> (String, Command) {
@@ -69,9 +74,9 @@ pub(super) fn client_tests(places: &Places, built: &Built) -> Result<Vec<(String
         pytest.args(selection);
         Ok(pytest)
     };
-    let files = FILES.map(|name| format!("tests/clients/{name}"));
     Ok(vec![
-        BOARD.stage("kept data and packages", pytest(&files.each_ref().map(String::as_str))?),
+        BOARD.stage("kept data", pytest(&KEPT_DATA)?),
+        BOARD.stage("packages", pytest(&["tests/clients/test_package.py"])?),
         SERVER.stage("images and moved data", pytest(&["tests/clients/test_arm64.py"])?),
         // An emulated process takes seconds to start, so leave out the tests that start a store of their own.
         SERVER.stage("core", pytest(&["--part", Part::Core.name(), "-m", "shared_store"])?),
