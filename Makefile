@@ -16,11 +16,12 @@
 #   make bench [ONLY=part] [PROFILE=quick]   the benchmarks, or some; ONLY=peers compares with MinIO and SeaweedFS
 #   make image [ARCH=arm64] [PROFILE=quick]   the container images, as OCI archives
 #   make package [ARCH=arm64] [PROFILE=quick]   a .tar.gz and a .deb
+#   make sources [ARCH=arm64]   download Debian's source packages of the images, for a release
 #   make publish TO=host/owner/name [TAG=v1.2.3]   push the built images, and write the files of a release
 
 XTASK := sh xtask/bootstrap
 
-.PHONY: help run test test-all check fix sim sim-meta s3 screenshots chaos bench image package publish hadoop kubernetes kubernetes-shell
+.PHONY: help run test test-all check fix sim sim-meta s3 screenshots chaos bench image package sources publish hadoop kubernetes kubernetes-shell
 
 help:
 	@sed -n 's/^#   //p' Makefile
@@ -42,6 +43,9 @@ bench:
 
 image package:
 	@$(XTASK) $@ $(if $(ARCH),--arch $(ARCH)) $(if $(PROFILE),--profile $(PROFILE))
+
+sources:
+	@$(XTASK) $@ $(if $(ARCH),--arch $(ARCH))
 
 # The shell reads these names from its environment, so that a quote in the name of a tag cannot start a command.
 publish:

@@ -32,8 +32,8 @@ jobs:
     env:
       ARCHITECTURE: ${{ matrix.architecture }}
     steps:
-      - name: Install what the checkout and make need
-        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git make
+      - name: Install what the checkout, make and .github/start need
+        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git jq make
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
@@ -44,8 +44,13 @@ jobs:
             exit 1
           fi
       - run: .github/setup
+      # If this download failed inside make, the build would take Debian's Rust, which `make publish` refuses.
+      - if: matrix.architecture == 'arm64'
+        run: rustup target add aarch64-unknown-linux-gnu
       - run: make image ARCH="$ARCHITECTURE"
+      - run: make sources ARCH="$ARCHITECTURE"
       - run: make package ARCH="$ARCHITECTURE"
+      - run: .github/start "$ARCHITECTURE" /cache/cairn 9000 9002
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:
           name: built-${{ matrix.architecture }}
@@ -82,6 +87,8 @@ jobs:
           pattern: built-*
           merge-multiple: true
           path: /cache/cairn
+      - name: Compile xtask before the token is on the disk, because that runs the build scripts of crates
+        run: sh xtask/bootstrap help
       - name: Push the images
         env:
           TO: ghcr.io/${{ github.repository }}

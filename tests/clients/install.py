@@ -154,6 +154,7 @@ COMMANDS_OF_PARTS = {
         "docker-registry": "docker-registry",
         "skopeo": "skopeo",
         "shellcheck": "shellcheck",
+        "jq": "jq",
         "git": "git",
         "aarch64-linux-gnu-gcc": "crossbuild-essential-arm64",
         "x86_64-linux-gnu-gcc": "crossbuild-essential-amd64",

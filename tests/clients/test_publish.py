@@ -12,13 +12,14 @@ import shutil
 import sys
 import tarfile
 import tomllib
+import urllib.parse
 
 import boto3
 import pytest
 import yaml
 
 from harness.images import MACHINE, VERSION, obstacle_to_containers, pack
-from harness.places import CACHE, CHECKOUT
+from harness.places import CACHE, CHECKOUT, XTASK
 from harness.processes import (
     ROOT_ACCESS_KEY,
     ROOT_SECRET_KEY,
@@ -28,7 +29,7 @@ from harness.processes import (
     http_status,
     run,
 )
-from harness.registry import PASSWORD, USER, Release, git, running_registry, stand_in
+from harness.registry import PASSWORD, USER, Release, git, like_harbor, running_registry, stand_in
 from harness.waiting import wait_until
 
 pytestmark = pytest.mark.xdist_group("images")
@@ -178,6 +179,7 @@ def test_sha256sum_accepts_every_file_of_the_release(published):
     packages = [name for architecture in ARCHITECTURES for name in packages_of(architecture)]
     images = [f"{image}-{VERSION}-image-{architecture}" for image in IMAGES for architecture in ARCHITECTURES]
     names = {*packages, *(f"{name}.cdx.json" for name in packages + images), "images.txt"}
+    names |= {release.sources(architecture).name for architecture in ARCHITECTURES}
     assert {path.name for path in release.files.iterdir()} == names | {"SHA256SUMS"}
     said = run(["sha256sum", "--check", "--strict", "SHA256SUMS"], clean_environment(LC_ALL="C"), cwd=release.files)
     assert set(said.stdout.decode().splitlines()) == {f"{name}: OK" for name in names}
@@ -290,18 +292,19 @@ def test_plain_http_is_refused_beyond_the_loopback_address(release, tmp_path):
 
 
 def test_a_quick_build_can_be_rehearsed_on_this_machine(release, registry, to):
-    release.edit_records("*/*", profile="quick")
+    release.edit_records("*/*", profile="quick", rust="1.999.0")
     release.publish(to, "PROFILE=quick")
     assert set(registry.tags()) == ALL_TAGS
 
 
 def test_each_missing_file_is_named_with_its_command(release, registry, to):
     built = [path for folder in ("image", "package") for path in (release.cache / folder).iterdir()]
-    assert len(built) == 16
+    assert len(built) == 20
     for path in built:
         aside = path.rename(release.directory / "aside")
         said = refusal(release, to)
-        assert path.name in said and f"make {path.parent.name} ARCH={re.search('a..64', path.name)[0]}" in said
+        target = "sources" if "sources" in path.name else path.parent.name
+        assert path.name in said and f"make {target} ARCH={re.search('a..64', path.name)[0]}" in said
         aside.rename(path)
     assert registry.is_empty()
 
@@ -317,6 +320,7 @@ def test_each_missing_file_is_named_with_its_command(release, registry, to):
         ({"profile": None}, "compiled elsewhere"),
         ({"architecture": "other"}, 'it has the architecture "other"'),
         ({"library_variables": ["ROCKSDB_LIB_DIR"]}, "its libraries are unknown"),
+        ({"rust": "1.999.0"}, 'compiled with Rust "1.999.0"'),
         ({"components": []}, "its record is damaged"),
     ],
 )
@@ -324,6 +328,53 @@ def test_a_file_of_another_build_is_refused(release, registry, to, file, fields,
     release.edit_records(file, **fields)
     said = refusal(release, to)
     assert file in said and reason in said and registry.is_empty()
+
+
+def test_the_sources_have_each_debian_package_of_the_images(release, registry, to):
+    release.edit_records(f"image/{release.sources(MACHINE).name}", debian_packages=[])
+    assert "lacks the sources of" in refusal(release, to) and registry.is_empty()
+
+    (release.cache / "debian").symlink_to(CACHE / "debian")
+    run(["make", "--silent", "--directory", CHECKOUT, "sources", f"XTASK='{XTASK}'"], release.environment())
+    release.publish(to)
+    _, of_binary = components(release, packages_of(MACHINE)[0])
+    _, listed = components(release, f"cairn-minio-{VERSION}-image-{MACHINE}")
+    wanted = set()
+    for package in (each for each in listed if each not in of_binary):
+        upstream = urllib.parse.parse_qs(package["purl"].partition("?")[2]).get("upstream", [package["name"]])
+        name, _, version = upstream[0].partition("@")
+        wanted.add((name, version or package["version"]))
+    found = set()
+    with tarfile.open(release.files / release.sources(MACHINE).name) as archive:
+        for name in (name for name in archive.getnames() if name.endswith(".dsc")):
+            text = archive.extractfile(name).read().decode()
+            found.add(tuple(re.search(f"^{field}: (.*)$", text, re.MULTILINE)[1] for field in ("Source", "Version")))
+            files = re.findall(r"^ (\w{64}) \d+ (\S+)$", text, re.MULTILINE)
+            assert files and all(digest(archive.extractfile(file).read()) == f"sha256:{sha}" for sha, file in files)
+    assert found == wanted and {"bash", "busybox", "glibc"} < set(dict(found))
+
+
+def test_a_registry_with_its_own_words_for_a_missing_tag_gets_the_release(release, registry):
+    with like_harbor(registry) as address:
+        release.publish(f"{address}/owner/store")
+    assert set(registry.tags()) == ALL_TAGS
+
+
+def start(release, architecture):
+    script = [CHECKOUT / ".github/start", architecture, release.cache, free_port(), free_port()]
+    return run(script, clean_environment(), check=False)
+
+
+def test_the_workflow_starts_the_binary_of_each_image_and_package(published):
+    done = start(published[0], MACHINE)
+    assert done.returncode == 0 and done.stdout.count(b"serves an object") == 4, done.stderr.decode()
+
+
+@pytest.mark.parametrize("architecture", ARCHITECTURES)
+def test_the_workflow_stops_at_a_binary_that_serves_nothing(stand_ins, architecture):
+    done = start(stand_ins, architecture)
+    said = done.stderr.decode()
+    assert done.returncode != 0 and f"stand-in for {architecture}" in said and "does not serve an object" in said
 
 
 def test_a_file_that_was_cut_short_is_refused(release, registry, to):
@@ -337,14 +388,15 @@ def test_a_record_names_the_commit_only_of_a_clean_checkout(tmp_path):
     git(checkout, "add", "--all")
     git(checkout, "commit", "--quiet", "--message=copy")
 
-    def record():
-        pack(stand_in(MACHINE, tmp_path), tmp_path, checkout)
+    def record(note):
+        said = pack(stand_in(MACHINE, tmp_path), tmp_path, checkout).stderr.decode()
+        assert note in said if note else "will refuse" not in said
         return json.loads((tmp_path / f"cairn-{MACHINE}.tar.build.json").read_text())
 
-    clean = record()
+    clean = record(None)
     assert (clean["commit"], clean["profile"]) == (git(checkout, "rev-parse", "HEAD"), None)
     (checkout / "src/operate/console/web/new.js").touch()
-    changed = record()
+    changed = record("web/new.js")
     assert changed["commit"] is None and changed["sha256"] == clean["sha256"]
 
 
@@ -431,7 +483,7 @@ def test_latest_moves_only_from_an_older_version(release, registry, to, tmp_path
 )
 def test_actionlint_and_shellcheck_accept_the_workflows():
     run([ACTIONLINT, *WORKFLOWS], cwd=CHECKOUT)
-    run(["shellcheck", CHECKOUT / ".github/setup", CHECKOUT / ".github/release"])
+    run(["shellcheck", *(CHECKOUT / ".github" / name for name in ("setup", "start", "release"))])
 
 
 def test_the_workflows_call_only_what_exists_and_only_the_publishing_job_may_write():
@@ -444,10 +496,12 @@ def test_the_workflows_call_only_what_exists_and_only_the_publishing_job_may_wri
 
     scripts = "\n".join(step.get("run", "") for step in steps)
     assert "${{" not in scripts
+    order = ["rustup target add", "make image", "make package", ".github/start", "xtask/bootstrap", "skopeo login"]
+    assert sorted(order, key=scripts.index) == order
     programs = set(re.findall(r"^\.\S+", scripts, re.MULTILINE))
     assert ".ci/run" in programs and all(os.access(CHECKOUT / program, os.X_OK) for program in programs)
     targets = set(re.findall(r"^make (\S+)", scripts + (CHECKOUT / ".ci/run").read_text(), re.MULTILINE))
-    assert targets == {"check", "test", "image", "package", "publish"}
+    assert targets == {"check", "test", "image", "sources", "package", "publish"}
     for target in targets:
         said = run(["make", "--silent", "--directory", CHECKOUT, target, "XTASK=echo"]).stdout
         assert said.decode().split()[0] == target
@@ -456,27 +510,40 @@ def test_the_workflows_call_only_what_exists_and_only_the_publishing_job_may_wri
 @pytest.mark.parametrize(
     ("state", "sums", "calls"),
     [
-        ("", "", ["view", "create", "upload", "edit"]),
-        ("true", "", ["view", "upload", "edit"]),
-        ("false", "same", ["view", "download"]),
-        ("false", "other", ["view", "download"]),
+        ("release not found", "", ["view", "create", "upload", "upload", "edit"]),
+        ("HTTP 502", "", ["view"]),
+        ("draft", "", ["view", "upload", "upload", "edit"]),
+        ("unfinished", "", ["view", "upload", "upload"]),
+        ("whole", "same", ["view", "download"]),
+        ("whole", "other", ["view", "download"]),
     ],
 )
 def test_the_release_on_github_is_a_draft_until_it_is_whole_and_then_stays(release, to, tmp_path, state, sums, calls):
-    """A script stands in for `gh`. `state` is its answer to whether the release is a draft."""
+    """A script stands in for `gh`. `state` is the state of the release, or the error of the look-up."""
+    release_of = {
+        "draft": {"isDraft": True, "assets": [{"name": "SHA256SUMS"}]},
+        "unfinished": {"isDraft": False, "assets": [{"name": "images.txt"}]},
+        "whole": {"isDraft": False, "assets": [{"name": "images.txt"}, {"name": "SHA256SUMS"}]},
+    }
+    view = (
+        f"echo '{json.dumps(release_of[state])}' | jq -r \"$7\"" if state in release_of else f"echo {state} >&2; exit 1"
+    )
     (tmp_path / "log").write_bytes(release.publish(to).stdout)
     (tmp_path / "same").symlink_to(release.files / "SHA256SUMS")
     (tmp_path / "other").touch()
     (tmp_path / "gh").write_text(
-        '#!/bin/sh\necho "$2" >>calls; printf "%s\\n" "$@" >"$2"\n'
-        f'case $2 in view) echo "{state}"; test -n "{state}" ;; download) cat {sums} ;; esac\n'
+        '#!/bin/sh\necho "$2" >>calls; printf "%s\\n" "$@" >>"$2"\n'
+        f"case $2 in view) {view} ;; download) cat {sums} ;; esac\n"
     )
     (tmp_path / "gh").chmod(0o755)
     environment = clean_environment(PATH=f"{tmp_path}:{os.environ['PATH']}")
     done = run([CHECKOUT / ".github/release", "v1.2.3", release.files, "log"], environment, check=False, cwd=tmp_path)
-    assert (done.returncode != 0) == (sums == "other") and (tmp_path / "calls").read_text().split() == calls
+    assert (done.returncode != 0) == (sums == "other" or state == "HTTP 502")
+    assert (tmp_path / "calls").read_text().split() == calls
     if "create" in calls:
         assert "--draft" in (tmp_path / "create").read_text().splitlines()
+    if "upload" in calls:
+        uploaded = [line for line in (tmp_path / "upload").read_text().splitlines() if line.startswith("/")]
+        assert sorted(uploaded) == sorted(map(str, release.files.iterdir())) and uploaded[-1].endswith("/SHA256SUMS")
     if "edit" in calls:
-        assert set(map(str, release.files.iterdir())) < set((tmp_path / "upload").read_text().splitlines())
         assert (tmp_path / "edit").read_text().split()[3:] == ["--draft=false", "--prerelease=false", "--latest=true"]

@@ -10,6 +10,7 @@ use crate::architecture::Architecture;
 use crate::places::Places;
 use crate::rocksdb::RocksDb;
 use crate::run::Profile;
+use crate::static_libraries::StaticLibrary;
 use crate::toolchain::Toolchain;
 use crate::{command, emulator, packages, zstd};
 
@@ -45,6 +46,9 @@ pub(crate) fn cargo(places: &Places, architecture: Architecture, toolchain: &Too
         cargo.env(format!("{prefix}_RUNNER"), emulator::program(architecture));
         cargo.env_remove(packages::OWN_JEMALLOC).env_remove(zstd::USE_PKG_CONFIG);
         cargo.env("BINDGEN_EXTRA_CLANG_ARGS", format!("--sysroot=/usr/{}", architecture.gnu_target()));
+    }
+    for library in StaticLibrary::linked(architecture)? {
+        library.link(&mut cargo, &places.cache)?;
     }
     Ok(cargo)
 }

@@ -26,6 +26,7 @@ mod run;
 mod seed;
 mod simulate;
 mod stage;
+mod static_libraries;
 mod tally;
 mod test;
 mod toolchain;
@@ -39,6 +40,9 @@ use anyhow::{Result, bail};
 use crate::architecture::Architecture;
 use crate::places::Places;
 use crate::rocksdb::RocksDb;
+
+/// All crates of the workspace have the same version.
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 const USAGE: &str = "\
 usage: xtask COMMAND, for example: xtask sim --seed 7
@@ -59,6 +63,7 @@ usage: xtask COMMAND, for example: xtask sim --seed 7
   image [--arch A] [--profile P]   build the container images
   package [--arch A] [--profile P] build a .tar.gz and a .deb; `--binary FILE` packs a binary that exists already
   pack ARCH BINARY FOLDER          make the images from a binary that exists already
+  sources [--arch A]               download Debian's source packages of the images, for a release
   publish --to REPOSITORY          push the built images, write the files of a release; takes --tag, --source, --profile
   rocksdb                          build RocksDB into the user's cache, unless it is there
   deps                             run the layer check only";
@@ -98,6 +103,7 @@ fn dispatch(arguments: &[String]) -> Result<()> {
         "image" => image::build(&places, rest),
         "package" => package::build(&places, rest),
         "pack" => image::pack(&places, rest),
+        "sources" => image::sources::build(&places, rest),
         "publish" => publish::publish(&places, rest),
         "rocksdb" => RocksDb::Own(Architecture::HOST).ensure(&places),
         "deps" => checks::layers::check(&places),

@@ -12,10 +12,7 @@ use crate::places::Places;
 use crate::publish::Build;
 use crate::run::Profile;
 use crate::tree::{Entry, Tree, list, make_empty, read};
-use crate::{command, compile, emulator, licences, packages};
-
-/// All crates of the workspace have the same version.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+use crate::{VERSION, command, compile, emulator, licences, packages};
 
 /// The programs that packing needs, each with its Debian package.
 const TOOLS: [(&str, &str); 6] = [
@@ -79,6 +76,19 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
     Ok(fs::remove_dir_all(&scratch)?)
 }
 
+/// Returns the file names of both packages.
+pub(crate) fn names(architecture: Architecture) -> [String; 2] {
+    [format!("{}.tar.gz", tarball_folder(architecture)), deb_name(architecture)]
+}
+
+fn tarball_folder(architecture: Architecture) -> String {
+    format!("cairn-{VERSION}-linux-{}", architecture.name())
+}
+
+fn deb_name(architecture: Architecture) -> String {
+    format!("cairn_{VERSION}_{}.deb", architecture.name())
+}
+
 fn require_tools() -> Result<()> {
     let missing = TOOLS.into_iter().filter(|(tool, _)| !command::is_installed(tool));
     let (tools, mut packages): (Vec<_>, Vec<_>) = missing.unzip();
@@ -115,7 +125,7 @@ struct Job<'a> {
 impl Job<'_> {
     /// Writes an archive with one folder, whose content belongs into `/usr/local`. Returns its path.
     fn write_tarball(&self) -> Result<PathBuf> {
-        let name = format!("cairn-{VERSION}-linux-{}", self.architecture.name());
+        let name = tarball_folder(self.architecture);
         let layout = Layout {
             folder: PathBuf::from(&name),
             installed_binary: BINARY_IN_UNITS,
@@ -141,7 +151,7 @@ impl Job<'_> {
         }
         let root = self.scratch.join("deb");
         tree.write_folder(&root)?;
-        let package = self.scratch.join(format!("cairn_{VERSION}_{}.deb", self.architecture.name()));
+        let package = self.scratch.join(deb_name(self.architecture));
         let mut dpkg = Command::new("dpkg-deb");
         // The default, xz, would take several times as long as gzip.
         command::output(dpkg.args(["--root-owner-group", "-Zgzip", "-z6", "--build"]).arg(&root).arg(&package))?;

@@ -30,7 +30,8 @@ pub(crate) fn link(cargo: &mut Command, places: &Places) {
     }
 }
 
-fn describe(library: &Path, folder: &Path) -> io::Result<()> {
+/// Fills a folder for `PKG_CONFIG_PATH`.
+pub(crate) fn describe(library: &Path, folder: &Path) -> io::Result<()> {
     let description = folder.join("libzstd.pc");
     if fs::read(&description).is_ok_and(|text| text == DESCRIPTION.as_bytes()) {
         return Ok(());

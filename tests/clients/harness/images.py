@@ -40,7 +40,7 @@ def archive(image):
 def pack(binary, folder, checkout=CHECKOUT, **options):
     """Writes the archives of both images into a folder. The options are those of `run`."""
     environment = {**os.environ, "CARGO_MANIFEST_DIR": str(checkout / "xtask")}
-    run([XTASK, "pack", ARCHITECTURE, binary, folder], environment, **options)
+    return run([XTASK, "pack", ARCHITECTURE, binary, folder], environment, **options)
 
 
 def obstacle_to_containers():

@@ -6,14 +6,19 @@ with running_registry(tmp_path / "registry") as registry:
     podman("pull", "--tls-verify=false", "--arch=arm64", f"{registry.address}/owner/cairn:{VERSION}")
 """
 
+import hashlib
+import http.client
 import json
 import os
 import shutil
 import subprocess
+import threading
+import tomllib
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Self
 
@@ -28,6 +33,7 @@ PASSWORD = "only-for-tests"
 PASSWORD_HASH = "$2b$04$e7FF0aGmlXGbgjRlqV346ehGRmhHsD18b3OF5KJRkJg.Og63SorCa"
 # An address for documentation (RFC 5737). It exists only in the network namespace of a registry.
 DISTANT_HOST = "192.0.2.1"
+RUST = tomllib.loads((CHECKOUT / "rust-toolchain.toml").read_text())["toolchain"]["channel"]
 MANIFEST_TYPES = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json"
 
 
@@ -84,6 +90,48 @@ def running_registry(directory: Path, *, password: bool = False, distant: bool =
         daemon.kill()
 
 
+@contextmanager
+def like_harbor(registry: Registry) -> Iterator[str]:
+    """Runs a proxy with Harbor's answers for a missing tag and for a repository without tags. Yields its address."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def body(self) -> bytes:
+            if "Transfer-Encoding" not in self.headers:
+                return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            chunks = []
+            while size := int(self.rfile.readline(), 16):
+                chunks.append(self.rfile.read(size + 2)[:size])
+            self.rfile.readline()
+            return b"".join(chunks)
+
+        def forward(self) -> None:
+            connection = http.client.HTTPConnection(registry.address)
+            headers = {name: value for name, value in self.headers.items() if name != "Transfer-Encoding"}
+            connection.request(self.command, self.path, self.body(), headers)
+            answer = connection.getresponse()
+            status, sent, body = answer.status, answer.getheaders(), answer.read()
+            connection.close()
+            if status == 404 and self.command == "GET":
+                document: object = {"errors": [{"code": "NOT_FOUND", "message": f"artifact {self.path} not found"}]}
+                if self.path.endswith("/tags/list"):
+                    status, document = 200, {"tags": None}
+                sent, body = [("Content-Type", "application/json")], json.dumps(document).encode()
+            self.send_response(status)
+            for name, value in sent:
+                self.send_header(name, value)
+            self.end_headers()
+            self.wfile.write(body)
+
+        do_GET = do_HEAD = do_PATCH = do_POST = do_PUT = forward
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            yield f"127.0.0.1:{proxy.server_port}"
+        finally:
+            proxy.shutdown()
+
+
 def stand_in(architecture: str, directory: Path) -> Path:
     """Compiles a tiny program that takes the place of Cairn, and only prints its architecture."""
     target = {"amd64": "x86_64", "arm64": "aarch64"}[architecture]
@@ -116,7 +164,9 @@ class Release:
         if not directory.exists():
             self.checkout.mkdir(parents=True)
             git(self.checkout, "init", "--quiet")
-            git(self.checkout, "commit", "--quiet", "--allow-empty", "--message=release")
+            shutil.copy(CHECKOUT / "rust-toolchain.toml", self.checkout)
+            git(self.checkout, "add", "--all")
+            git(self.checkout, "commit", "--quiet", "--message=release")
             # Share the download of Debian's Rust.
             self.cache.mkdir(parents=True)
             (CACHE / "rust").mkdir(parents=True, exist_ok=True)
@@ -129,8 +179,22 @@ class Release:
         run([XTASK, "pack", architecture, binary, self.cache / "image"], environment)
         environment["XDG_CACHE_HOME"] = str(self.cache.parent)
         run([XTASK, "package", "--arch", architecture, "--binary", binary], environment)
-        self.edit_records(f"*/*{architecture}*", profile="release", commit=self.commit(), library_variables=[])
+        claim = {"profile": "release", "commit": self.commit(), "rust": RUST, "library_variables": []}
+        self.edit_records(f"*/*{architecture}*", **claim)
+
+        # A few bytes stand in for the 125 MB of `make sources`.
+        sources = self.sources(architecture)
+        sources.write_text(architecture)
+        image = json.loads((self.cache / f"image/cairn-minio-{architecture}.tar.build.json").read_text())
+        record = {
+            "sha256": hashlib.sha256(sources.read_bytes()).hexdigest(),
+            "debian_packages": image["debian_packages"],
+        }
+        Path(f"{sources}.build.json").write_text(json.dumps(record))
         return self
+
+    def sources(self, architecture: str) -> Path:
+        return self.cache / f"image/cairn-{VERSION}-debian-sources-{architecture}.tar"
 
     def commit(self) -> str:
         return git(self.checkout, "rev-parse", "HEAD")

@@ -8,21 +8,23 @@ use serde_json::{Value, json};
 
 use super::debian::{Debian, PROGRAM_PACKAGES, SHELL_PACKAGES};
 use crate::architecture::Architecture;
-use crate::command;
 use crate::tree::{Entry, Tree, read};
-
-/// The version of the images. It equals that of `xtask`, because all crates of the workspace have the same version.
-pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
+use crate::{VERSION, command};
 
 #[derive(Clone, Copy)]
-pub(super) enum Image {
+pub(crate) enum Image {
     Cairn,
     /// A drop-in replacement for MinIO's image.
     CairnMinio,
 }
 
 impl Image {
-    pub(super) fn name(self) -> &'static str {
+    /// Returns the file name of the image's archive.
+    pub(crate) fn archive(self, architecture: Architecture) -> String {
+        format!("{}-{}.tar", self.name(), architecture.name())
+    }
+
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Cairn => "cairn",
             Self::CairnMinio => "cairn-minio",

@@ -7,13 +7,14 @@
 mod contents;
 mod debian;
 mod oci;
+pub(crate) mod sources;
 
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use self::contents::Image;
+pub(crate) use self::contents::Image;
 use self::debian::{Debian, Download, PROGRAM_PACKAGES, SHELL_PACKAGES};
 use self::oci::{Compression, Layer};
 use crate::architecture::Architecture;
@@ -91,7 +92,7 @@ impl Job<'_> {
             (Image::CairnMinio, vec![&program, &shell], [PROGRAM_PACKAGES, SHELL_PACKAGES].concat()),
         ] {
             let layout = oci::layout(image, self.architecture, &layers);
-            let archive = folder.join(format!("{}-{}.tar", image.name(), self.architecture.name()));
+            let archive = folder.join(image.archive(self.architecture));
             let unfinished = archive.with_extension("unfinished");
             layout.files.write_tar(&scratch, &unfinished)?;
             fs::rename(&unfinished, &archive)?;

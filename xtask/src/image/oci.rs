@@ -8,7 +8,8 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::contents::{Image, VERSION};
+use super::contents::Image;
+use crate::VERSION;
 use crate::architecture::Architecture;
 use crate::command;
 use crate::tree::{Entry, Tree, read};

@@ -9,11 +9,11 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use super::VERSION;
 use crate::architecture::Architecture;
 use crate::places::Places;
+use crate::static_libraries::{Kind, StaticLibrary};
 use crate::toolchain::Toolchain;
-use crate::{command, packages, zstd};
+use crate::{VERSION, apt, command};
 
 /// A library in C or C++ that a crate brings along. The crate's version ends with that of the library: `0.19.0+11.8.1`.
 struct Library {
@@ -77,6 +77,7 @@ fn document(subject: &Value, components: &Value) -> Vec<u8> {
 /// Returns the components of the binary that `compile::binary` builds on this machine.
 pub(super) fn of_binary(places: &Places, architecture: Architecture) -> Result<Vec<Value>> {
     let checksums = checksums_of_crates(places)?;
+    let from_debian = StaticLibrary::linked(architecture)?;
     let mut components = Vec::new();
     for line in linked_crates(places, architecture)? {
         let (name, rest) = line.split_once(" v").with_context(|| format!("cannot understand cargo's line {line:?}"))?;
@@ -91,7 +92,7 @@ pub(super) fn of_binary(places: &Places, architecture: Architecture) -> Result<V
             hashes(checksum.with_context(|| format!("Cargo.lock has no checksum for {name} {version}"))?);
         components.push(licensed(listed, &spdx_expression(licence)));
         if let Some(library) = LIBRARIES.iter().find(|library| library.in_crate == name) {
-            components.push(library.linked(version, architecture)?);
+            components.push(library.linked(version, &from_debian)?);
         }
     }
     let rust = rust_version(places, architecture)?;
@@ -101,7 +102,7 @@ pub(super) fn of_binary(places: &Places, architecture: Architecture) -> Result<V
     Ok(components)
 }
 
-fn rust_version(places: &Places, architecture: Architecture) -> Result<String> {
+pub(super) fn rust_version(places: &Places, architecture: Architecture) -> Result<String> {
     let said = command::text(Command::new(Toolchain::ensure(places, architecture)?.rustc()).arg("--version"))?;
     Ok(said.split_whitespace().nth(1).context("rustc names no version")?.to_owned())
 }
@@ -128,28 +129,18 @@ fn checksums_of_crates(places: &Places) -> Result<BTreeMap<String, String>> {
 
 impl Library {
     /// Returns the copy of the library that a build links: Debian's, or the one in the crate.
-    fn linked(&self, crate_version: &str, architecture: Architecture) -> Result<Value> {
-        if let Some(package) = self.debian_package(architecture).filter(|_| command::is_installed("dpkg-query")) {
-            let package = format!("{package}:{}", architecture.name());
-            let control = command::text(Command::new("dpkg-query").arg("--status").arg(package))?;
-            return Ok(licensed(debian_package(&control)?, self.licence));
+    fn linked(&self, crate_version: &str, from_debian: &[StaticLibrary]) -> Result<Value> {
+        let is_this = |library: &StaticLibrary| match library.kind {
+            Kind::Jemalloc => self.name == "jemalloc",
+            Kind::Zstandard => self.name == "zstd",
+        };
+        if let Some(library) = from_debian.iter().find(|library| is_this(library)) {
+            return Ok(licensed(debian_package(&library.control)?, self.licence));
         }
         let version = library_version(crate_version);
         let version =
             version.with_context(|| format!("{} does not name the version of {}", self.in_crate, self.name))?;
         Ok(licensed(component("library", self.name, version, &format!("{}{version}", self.url)), self.licence))
-    }
-
-    /// Follows the choices of `compile::cargo`.
-    fn debian_package(&self, architecture: Architecture) -> Option<&'static str> {
-        let is_native = architecture == Architecture::HOST;
-        match self.name {
-            "jemalloc" if is_native && architecture == Architecture::Amd64 => {
-                packages::jemalloc().map(|_| "libjemalloc-dev")
-            }
-            "zstd" if is_native => zstd::library().map(|_| "libzstd-dev"),
-            _ => None,
-        }
     }
 }
 
@@ -167,8 +158,7 @@ pub(super) fn debian_package(control: &str) -> Result<Value> {
 }
 
 fn debian_package_of(control: &str, os_release: &str) -> Result<Value> {
-    let field = |name: &str| control.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
-    let required = |name| field(name).with_context(|| format!("a Debian package has no field {name}"));
+    let required = |name| apt::field(control, name);
     let system = |key| os_release.lines().find_map(|line| Some(line.strip_prefix(key)?.trim_matches('"')));
     let name = required("Package")?;
     let version = required("Version")?;
@@ -178,8 +168,11 @@ fn debian_package_of(control: &str, os_release: &str) -> Result<Value> {
         url += &format!("&distro={vendor}-{release}");
     }
     // Debian files its advisories under the source package, such as `glibc` for `libc6`.
-    if let Some(source) = field("Source").and_then(|source| source.split(' ').next()) {
-        url += &format!("&upstream={}", encoded(source));
+    let source = apt::Source::of(control)?;
+    if source.version != version {
+        url += &format!("&upstream={}%40{}", encoded(source.name), encoded(source.version));
+    } else if source.name != name {
+        url += &format!("&upstream={}", encoded(source.name));
     }
     Ok(component("library", name, version, &url))
 }
@@ -226,7 +219,8 @@ mod tests {
     fn the_url_of_a_debian_package_names_its_distribution_and_source() {
         let control = "Package: libstdc++6\nSource: gcc-12 (12.2.0-14)\nVersion: 12.2.0-14+b1\nArchitecture: arm64\n";
         let package = debian_package_of(control, "VERSION_ID=\"12\"\nID=debian\n").unwrap();
-        let url = "pkg:deb/debian/libstdc%2B%2B6@12.2.0-14%2Bb1?arch=arm64&distro=debian-12&upstream=gcc-12";
+        let url =
+            "pkg:deb/debian/libstdc%2B%2B6@12.2.0-14%2Bb1?arch=arm64&distro=debian-12&upstream=gcc-12%4012.2.0-14";
         assert_eq!(package["purl"], url);
     }
 }

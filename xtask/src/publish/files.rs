@@ -1,13 +1,14 @@
-//! The files of a release: the packages, the lists of components, and `SHA256SUMS`.
+//! The files of a release: the packages, the lists of components, Debian's sources, and `SHA256SUMS`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Result;
 
+use super::components;
 use super::record::{Expected, sha256};
-use super::{VERSION, components};
 use crate::architecture::Architecture;
+use crate::package;
 use crate::places::Places;
 use crate::tree::{Entry, Tree};
 
@@ -23,10 +24,9 @@ impl ReleaseFiles {
     /// Adds both packages of each architecture, each with its list of components.
     pub(super) fn add_packages(&mut self, places: &Places, expected: &Expected) -> Result<()> {
         for architecture in Architecture::ALL {
-            let suffix = architecture.name();
-            for name in [format!("cairn-{VERSION}-linux-{suffix}.tar.gz"), format!("cairn_{VERSION}_{suffix}.deb")] {
+            for name in package::names(architecture) {
                 let built = expected.read(&places.cache.join("package").join(&name), architecture, "package")?;
-                let list = components::of_package(&name, &sha256(&built.bytes), &built.components);
+                let list = components::of_package(&name, &sha256(&built.bytes), &built.record["components"]);
                 self.add(&format!("{name}.cdx.json"), list);
                 self.add(&name, built.bytes);
             }

@@ -7,10 +7,9 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
-use super::VERSION;
 use super::record::sha256;
-use crate::command;
 use crate::tree::{make_empty, read};
+use crate::{VERSION, command};
 
 const INDEX_TYPE: &str = "application/vnd.oci.image.index.v1+json";
 

@@ -10,6 +10,7 @@ mod files;
 mod index;
 mod record;
 mod registry;
+mod sources;
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -22,17 +23,18 @@ use self::index::Index;
 pub(crate) use self::record::Build;
 use self::record::Expected;
 use self::registry::Repository;
+use self::sources::Sources;
+pub(crate) use self::sources::record_sources;
 use crate::architecture::Architecture;
-use crate::packages;
+use crate::image::Image;
 use crate::places::Places;
 use crate::run::Profile;
 use crate::tree::make_empty;
+use crate::{VERSION, packages};
 
-/// All crates of the workspace have the same version.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
 const LATEST: &str = "latest";
-/// The name of each image, and the suffix of its repository.
-const IMAGES: [(&str, &str); 2] = [("cairn", ""), ("cairn-minio", "-minio")];
+/// Each image, and the suffix of its repository.
+const IMAGES: [(Image, &str); 2] = [(Image::Cairn, ""), (Image::CairnMinio, "-minio")];
 
 const USAGE: &str = "usage: make publish TO=HOST/OWNER/NAME [TAG=vVERSION] [SOURCE=URL] [PROFILE=quick]";
 
@@ -86,11 +88,13 @@ pub(crate) fn publish(places: &Places, arguments: &[String]) -> Result<()> {
     make_empty(&scratch)?;
     let mut files = ReleaseFiles::default();
     files.add_packages(places, &expected)?;
+    let sources = Sources::read(places)?;
     let mut publications = Vec::new();
     for (image, suffix) in IMAGES {
-        let index = join(places, &expected, image, &options, &scratch, &mut files)?;
+        let index = join(places, &expected, image, &options, &scratch, &sources, &mut files)?;
         publications.push(Publication { repository: options.repository.with_suffix(suffix), index });
     }
+    sources.add_to(&mut files);
     let names: String = publications.iter().map(|publication| publication.name(VERSION) + "\n").collect();
     files.add("images.txt", names.into());
     let unfinished = scratch.join("files");
@@ -110,18 +114,20 @@ pub(crate) fn publish(places: &Places, arguments: &[String]) -> Result<()> {
 fn join(
     places: &Places,
     expected: &Expected,
-    image: &str,
+    image: Image,
     options: &Options,
     scratch: &Path,
+    sources: &Sources,
     files: &mut ReleaseFiles,
 ) -> Result<Index> {
-    let mut joined = index::Layout::new(scratch.join(image))?;
+    let mut joined = index::Layout::new(scratch.join(image.name()))?;
     for architecture in Architecture::ALL {
-        let archive = places.cache.join("image").join(format!("{image}-{}.tar", architecture.name()));
+        let archive = places.cache.join("image").join(image.archive(architecture));
         let built = expected.read(&archive, architecture, "image")?;
+        sources.require_complete(architecture, &built)?;
         let digest = joined.add(&built.bytes)?;
-        let list = components::of_image(image, architecture, &digest, &built.components);
-        files.add(&format!("{image}-{VERSION}-image-{}.cdx.json", architecture.name()), list);
+        let list = components::of_image(image.name(), architecture, &digest, &built.record["components"]);
+        files.add(&format!("{}-{VERSION}-image-{}.cdx.json", image.name(), architecture.name()), list);
     }
     joined.finish(&expected.commit, options.source.as_deref())
 }

@@ -12,12 +12,12 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::{VERSION, components};
+use super::components;
 use crate::architecture::Architecture;
-use crate::command;
 use crate::places::Places;
 use crate::run::Profile;
 use crate::tree::read;
+use crate::{VERSION, command};
 
 /// Each of these variables links a library of the user's choice, which the list of components cannot name.
 const LIBRARY_VARIABLES: [&str; 3] = ["JEMALLOC_OVERRIDE", "ROCKSDB_LIB_DIR", "ZSTD_SYS_USE_PKG_CONFIG"];
@@ -34,28 +34,30 @@ pub(crate) struct Build<'a> {
 impl<'a> Build<'a> {
     /// Notes the state of the checkout. Call it before the compiler reads the sources.
     pub(crate) fn begin(places: &'a Places, architecture: Architecture, profile: Option<Profile>) -> Self {
-        Self { places, architecture, profile, commit: clean_commit(places).ok() }
+        let commit = clean_commit(places).inspect_err(|reason| {
+            eprintln!("note: `make publish` will refuse this build, because {reason:#}");
+        });
+        Self { places, architecture, profile, commit: commit.ok() }
     }
 
     /// Writes the record of a finished file. `debian` has the control file of each Debian package with files in it.
     pub(crate) fn record(&self, file: &Path, debian: &[String]) -> Result<()> {
         let mut components = components::of_binary(self.places, self.architecture)?;
-        for control in debian {
-            components.push(components::debian_package(control)?);
-        }
+        let debian = debian.iter().map(|control| components::debian_package(control)).collect::<Result<Vec<_>>>()?;
+        components.extend(debian.clone());
         let is_unchanged = clean_commit(self.places).ok() == self.commit;
         let variables: Vec<_> = LIBRARY_VARIABLES.into_iter().filter(|name| std::env::var_os(name).is_some()).collect();
         let record = json!({
-            "sha256": sha256(&read(file)?),
             "version": VERSION,
             "architecture": self.architecture.name(),
             "commit": self.commit.as_ref().filter(|_| is_unchanged),
             "profile": self.profile.map(Profile::name),
             "library_variables": variables,
+            "rust": components::rust_version(self.places, self.architecture)?,
             "components": components,
+            "debian_packages": debian,
         });
-        let path = path_of_record(file);
-        fs::write(&path, format!("{record:#}\n")).with_context(|| format!("cannot write {}", path.display()))
+        write_record(file, record)
     }
 }
 
@@ -63,12 +65,14 @@ impl<'a> Build<'a> {
 pub(super) struct Expected {
     pub commit: String,
     profile: Profile,
+    /// The version in `rust-toolchain.toml`.
+    rust: String,
 }
 
 /// A file that fits its record.
 pub(super) struct Built {
     pub bytes: Vec<u8>,
-    pub components: Value,
+    pub record: Value,
 }
 
 impl Expected {
@@ -81,7 +85,7 @@ impl Expected {
             !is_tagged || git(places, &["rev-parse", &format!("refs/tags/{tag}^{{commit}}")])? == commit,
             "the tag {tag} belongs to another commit. Check out that tag, or raise the version in Cargo.toml"
         );
-        Ok(Self { commit, profile })
+        Ok(Self { commit, profile, rust: pinned_rust(places)? })
     }
 
     /// Reads a file that `make TARGET` has built, and checks it against its record.
@@ -92,13 +96,9 @@ impl Expected {
     }
 
     fn read_checked(&self, file: &Path, architecture: Architecture) -> Result<Built> {
-        ensure!(file.is_file(), "it is missing");
-        let bytes = read(file)?;
-        let mut record: Value =
-            serde_json::from_slice(&read(&path_of_record(file))?).context("its record is damaged")?;
-        ensure!(record["sha256"] == sha256(&bytes), "it has changed since its record was written");
-        self.check(&record, architecture)?;
-        Ok(Built { bytes, components: record["components"].take() })
+        let built = read_recorded(file)?;
+        self.check(&built.record, architecture)?;
+        Ok(built)
     }
 
     fn check(&self, record: &Value, architecture: Architecture) -> Result<()> {
@@ -112,11 +112,42 @@ impl Expected {
         ] {
             ensure!(record[field] == wanted, "it has the {field} {}, not {wanted:?}", record[field]);
         }
+        // The tests run with the pinned Rust. Only a rehearsal may have another one, such as Debian's.
+        ensure!(
+            record["rust"] == self.rust || !matches!(self.profile, Profile::Release),
+            "it was compiled with Rust {}, not {:?}. Run `rustup target add {}`",
+            record["rust"],
+            self.rust,
+            architecture.rust_target()
+        );
         let variables = &record["library_variables"];
         ensure!(*variables == json!([]), "it was built with {variables}, so its libraries are unknown");
         ensure!(record["components"].as_array().is_some_and(|list| !list.is_empty()), "its record is damaged");
         Ok(())
     }
+}
+
+/// Adds the checksum of a file to `record`, and writes it beside the file.
+pub(super) fn write_record(file: &Path, mut record: Value) -> Result<()> {
+    record["sha256"] = sha256(&read(file)?).into();
+    let path = path_of_record(file);
+    fs::write(&path, format!("{record:#}\n")).with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Reads a file and its record, and compares the checksum.
+pub(super) fn read_recorded(file: &Path) -> Result<Built> {
+    ensure!(file.is_file(), "it is missing");
+    let bytes = read(file)?;
+    let record: Value = serde_json::from_slice(&read(&path_of_record(file))?).context("its record is damaged")?;
+    ensure!(record["sha256"] == sha256(&bytes), "it has changed since its record was written");
+    Ok(Built { bytes, record })
+}
+
+fn pinned_rust(places: &Places) -> Result<String> {
+    let file = String::from_utf8(read(&places.checkout.join("rust-toolchain.toml"))?)?;
+    let settings: toml::Table = toml::from_str(&file)?;
+    let version = settings.get("toolchain").and_then(|toolchain| toolchain.get("channel")?.as_str());
+    Ok(version.context("rust-toolchain.toml names no version")?.to_owned())
 }
 
 pub(super) fn sha256(bytes: &[u8]) -> String {

@@ -105,10 +105,20 @@ impl Repository {
         let said = String::from_utf8_lossy(&done.stderr);
         match done.status.success() {
             true => Ok(Some(done.stdout)),
-            // The text of the error MANIFEST_UNKNOWN. After any other error, the tag may well exist.
-            false if said.contains("manifest unknown") => Ok(None),
+            // The text of the error MANIFEST_UNKNOWN. Other registries, such as Harbor, have their own words for it.
+            false if said.contains("manifest unknown") || self.is_unlisted(tag) => Ok(None),
             false => bail!("cannot read {self}:{tag}: {}", said.trim_end()),
         }
+    }
+
+    /// Returns whether the registry lists the tags, and this one is missing. Without a list, the tag may well exist.
+    /// The list alone is not enough: Docker's registry has none for a repository without tags.
+    fn is_unlisted(&self, tag: &str) -> bool {
+        let mut skopeo = Command::new("skopeo");
+        skopeo.args([LOOKUP_TIMEOUT, "list-tags"]).arg(format!("--tls-verify={}", !self.is_on_this_machine()));
+        let done = skopeo.arg(format!("docker://{self}")).output().ok().filter(|done| done.status.success());
+        let list = done.and_then(|done| serde_json::from_slice::<Value>(&done.stdout).ok());
+        list.is_some_and(|list| list["Tags"].as_array().is_some_and(|tags| tags.iter().all(|listed| listed != tag)))
     }
 }
 
