@@ -60,7 +60,6 @@ pub mod rates;
 mod replication_host;
 mod settings;
 mod single_key;
-mod spare_memory;
 mod upgrade;
 pub mod usage;
 
@@ -72,5 +71,4 @@ pub use model::{Components, MakeLink, Model};
 pub use policy_format::{refusal_by_format, require_format_of_key};
 pub use settings::{EncryptAll, InsecureSseC, MinioRules, ModelSettings};
 pub use single_key::{ClusterKeyError, SingleKey};
-pub use spare_memory::{Reservation, SpareMemory};
 pub use upgrade::unfinished_upgrade;

@@ -5,9 +5,6 @@ use std::time::Duration;
 
 /// How long a request may wait for the catalog.
 pub const CATALOG_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How long a call waits for the spare memory of a small process. A slow processor answers ten of MinIO's admin calls
-/// in this time.
-pub const SPARE_MEMORY_WAIT_MAX: Duration = Duration::from_secs(15);
 /// Maximum number of buckets in the cache; each takes about 500 bytes.
 pub const BUCKETS_KEPT_MAX: usize = 16_384;
 

@@ -31,7 +31,6 @@ use crate::limits::CATALOG_WAIT_MAX;
 use crate::rates::Limiter;
 use crate::replication_host::{HostParts, ModelHost};
 use crate::settings::ModelSettings;
-use crate::spare_memory::SpareMemory;
 use crate::usage::Meter;
 
 pub struct Components {
@@ -66,7 +65,6 @@ struct Core {
     account_names: AccountNames,
     limiter: Limiter,
     meter: Meter,
-    spare_memory: SpareMemory,
     signing_keys: SigningKeyCache,
     region_number: OnceLock<RegionNumber>,
     shared: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
@@ -147,7 +145,6 @@ impl Model {
             account_names: AccountNames::default(),
             limiter: Limiter::new(objects.session().clone()),
             meter: Meter::new(objects.session()),
-            spare_memory: SpareMemory::new(context.clock.clone(), settings.spare_memory_bytes),
             signing_keys: SigningKeyCache::default(),
             region_number: OnceLock::new(),
             shared: Mutex::default(),
@@ -175,10 +172,6 @@ impl Model {
     #[inline]
     pub fn settings(&self) -> &ModelSettings {
         &self.0.settings
-    }
-
-    pub fn spare_memory(&self) -> &SpareMemory {
-        &self.0.spare_memory
     }
 
     #[inline]

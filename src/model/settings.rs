@@ -37,8 +37,6 @@ pub struct ModelSettings {
     pub outbound_proxy: Option<OutboundProxy>,
     /// The folders in which an administrator may name a file with credentials.
     pub credential_roots: Vec<PathBuf>,
-    /// The size of the [`SpareMemory`](crate::SpareMemory). `None` sets no limit.
-    pub spare_memory_bytes: Option<u64>,
 }
 
 impl ModelSettings {
@@ -71,7 +69,6 @@ impl ModelSettings {
             import_roots: Vec::new(),
             outbound_proxy: None,
             credential_roots: Vec::new(),
-            spare_memory_bytes: None,
         }
     }
 }

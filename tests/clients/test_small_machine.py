@@ -8,6 +8,7 @@ import socket
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
+from urllib.parse import urlsplit
 
 import pytest
 from botocore.config import Config
@@ -292,25 +293,57 @@ def test_slow_downloads_do_not_fill_the_memory_with_the_buffers_of_sockets(group
             assert is_same
 
 
-def test_an_admin_call_gets_slow_down_while_a_zip_file_has_its_memory(server, body):
+def list_users(server):
+    """The answer is encrypted, so the call takes 64 MiB for Argon2."""
+    request = plain("GET", "/minio/admin/v3/list-users", server.host, headers=[("User-Agent", "madmin-go/3")])
+    return send(server.address, server.signer().sign(request))
+
+
+def console_bytes(server):
+    return metric_sum(server, 'cairn_limit_used{[^}]*"console_bytes"')
+
+
+def test_a_zip_file_that_has_the_memory_slows_down_other_zip_files_but_no_admin_call(server, body):
     s3 = client_of(server.start())
     s3.create_bucket(Bucket=BUCKET)
     put_all(s3, "single", body, 1)
     visitor = Visitor(server.console_url).sign_in(server)
-    # A few long names need as much memory as a folder with 30,000 objects.
-    entries = [{"key": "0", "name": f"{number:04000}", "size": 1, "modified": ""} for number in range(900)]
+    # A few long names need as much memory as a folder with 35,000 objects: two such downloads fit, and three do not.
+    entries = [{"key": "0", "name": f"{number:04000}", "size": 1, "modified": ""} for number in range(1_000)]
     form = "selection=" + json.dumps({"folders": [], "objects": entries})
-    link = visitor.send("POST", f"api/links/selection?bucket={BUCKET}&prefix=single/", body=form).json()
 
-    def list_users():
-        request = plain("GET", "/minio/admin/v3/list-users", server.host, headers=[("User-Agent", "madmin-go/3")])
-        return send(server.address, server.signer().sign(request))
+    def ask():
+        return visitor.send("POST", f"api/links/selection?bucket={BUCKET}&prefix=single/", body=form)
 
-    with closing(visitor.send("POST", link["url"], body=form, preload_content=False)) as download:
-        assert download.status == 200
-        refusal = list_users()
-    assert refusal.status == 503 and b"raise the setting `memory`" in refusal.body, refusal
-    assert list_users().status == 200
+    url = ask().json()["url"]
+    with ExitStack() as stack:
+        for _ in range(2):
+            assert (
+                stack.enter_context(closing(visitor.send("POST", url, body=form, preload_content=False))).status == 200
+            )
+        assert list_users(server).status == 200
+        refusal = ask()
+        assert refusal.status == 503 and b"raise the setting `memory`" in refusal.data, refusal.data
+    wait_until(lambda: console_bytes(server) == 0, "the downloads have ended")
+    assert ask().status == 200
+
+
+def test_selections_that_never_arrive_take_only_the_memory_of_their_first_bytes(server):
+    visitor = Visitor(server.start().console_url).sign_in(server)
+    console = urlsplit(server.console_url)
+    headers = visitor.headers | {"Host": console.netloc, "Content-Length": "4000000"}
+    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+    start = f"POST /api/links/selection?bucket={BUCKET}&prefix= HTTP/1.1\r\n{lines}\r\nselection=".encode()
+    with ExitStack() as stack:
+        for _ in range(4):
+            stack.enter_context(connect((console.hostname, console.port))).sendall(start)
+        wait_until(lambda: console_bytes(server) == 4 * 64 * 1024, "each selection has reserved one step")
+        assert list_users(server).status == 200
+
+
+def test_the_spelling_of_docker_for_the_smallest_budget_is_explained():
+    printed = run([cairn_binary(), "config", "print", "server"], clean_environment(CAIRN_MEMORY="256M")).stdout.decode()
+    assert "will not start. memory: 256M is too small" in printed and "M is 1,000,000" in printed
 
 
 def test_a_budget_below_the_minimum_is_refused_before_the_disk_is_touched(own_server):

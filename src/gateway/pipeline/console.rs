@@ -95,11 +95,24 @@ impl Visit {
     /// Reads the whole body into memory.
     #[boxed]
     pub async fn read_body(&self, bytes_max: usize) -> Result<Bytes, S3Error> {
+        self.read_admitted_body(bytes_max, &mut |_| Ok(())).await
+    }
+
+    /// Reads the whole body into memory. Before a piece is kept, `admit` gets the length so far, and may refuse it.
+    #[boxed]
+    pub async fn read_admitted_body(
+        &self,
+        bytes_max: usize,
+        admit: &mut (dyn FnMut(usize) -> Result<(), S3Error> + Send),
+    ) -> Result<Bytes, S3Error> {
         let (mut body, mut all) = (self.take_body(), Joiner::new(0));
         let outcome = loop {
             match body.next().await {
                 None => break Ok(all.finish()),
-                Some(Ok(piece)) if all.len() + piece.len() <= bytes_max => all.push(piece),
+                Some(Ok(piece)) if all.len() + piece.len() <= bytes_max => match admit(all.len() + piece.len()) {
+                    Ok(()) => all.push(piece),
+                    Err(error) => break Err(error),
+                },
                 Some(Ok(_)) => break Err(S3ErrorCode::MaxMessageLengthExceeded.into()),
                 Some(Err(error)) => break Err(error),
             }

@@ -206,10 +206,10 @@ impl MemoryBudget {
         self.total < SMALL_BELOW_BYTES
     }
 
-    /// Returns the memory of a small process for calls that no part covers. The smallest budget has room for one of
-    /// MinIO's admin calls (64 MiB) beside a ZIP file of about 25,000 objects.
-    pub(super) fn spare_bytes(&self) -> Option<u64> {
-        self.is_small().then_some(self.total / 4 + 8 * MIB)
+    /// Returns the memory of a small process for the console's ZIP files and previews. In the smallest budget, that is
+    /// enough for about 100,000 objects with short names.
+    pub(super) fn console_bytes(&self) -> Option<u64> {
+        self.is_small().then_some(self.total / 8)
     }
 
     /// Returns the default of `connections-max`.
@@ -301,9 +301,9 @@ mod tests {
     #[test]
     fn only_a_budget_below_512_mib_is_small_and_has_room_for_one_derived_key() {
         let counts = PartCounts::of(1, MetadataCopies::Auto);
-        let spare = |total| MemoryBudget::divide(total, Role::Server, counts, |_| None).spare_bytes();
-        assert_eq!(spare(100 * MIB), Some(72 * MIB));
-        assert_eq!(spare(256 * MIB), Some(72 * MIB));
+        let spare = |total| MemoryBudget::divide(total, Role::Server, counts, |_| None).console_bytes();
+        assert_eq!(spare(100 * MIB), Some(32 * MIB));
+        assert_eq!(spare(256 * MIB), Some(32 * MIB));
         assert!(spare(512 * MIB - 1).is_some());
         assert_eq!(spare(512 * MIB), None);
     }

@@ -90,8 +90,8 @@ pub struct S3Settings {
     pub collector: CollectorSettings,
     pub backup_to: BackupTo,
     pub connections_max: usize,
-    /// The memory of a small process for calls that no part of the budget covers. `None` in a large process.
-    pub spare_memory_bytes: Option<u64>,
+    /// The memory of a small process for the console's costly calls. `None` in a large process.
+    pub console_memory_bytes: Option<u64>,
     /// Time for which connections are still accepted after the signal to stop.
     pub stop_delay: Duration,
 }
@@ -450,7 +450,7 @@ impl<'a> Reader<'a> {
             outbound_allow: self.outbound_allow(),
             credential_roots: self.roots("credential-roots"),
             backup_to: self.backup_to(),
-            spare_memory_bytes: self.memory.spare_bytes(),
+            console_memory_bytes: self.memory.console_bytes(),
             proxies: self.proxies()?,
             access_log: self.resolved.one("access-log").map(Destination::parse),
             access_log_buffer_bytes: access_log_buffer_bytes? as usize,

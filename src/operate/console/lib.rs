@@ -24,6 +24,7 @@ mod json;
 mod limits;
 mod links;
 mod manual;
+mod memory;
 mod places;
 mod reach;
 mod rights;

@@ -38,6 +38,8 @@ pub(crate) const ZIP_SELECTION_BYTES_MAX: usize = 4 << 20;
 pub(crate) const ZIPS: Room = Room { all: 6, for_one_visitor: 3 };
 /// Selections that are still arriving, in 128 MiB. A visitor needs no right to send one, and can send it slowly.
 pub(crate) const ARRIVING_SELECTIONS: Room = Room { all: 32, for_one_visitor: 4 };
+/// A reservation of memory grows in steps of this size, so that it has few permits even if a body arrives byte by byte.
+pub(crate) const RESERVATION_STEP_BYTES: u64 = 64 << 10;
 /// A request of a ZIP download is repeated for this long after a 503, which a rate limit or an election causes.
 pub(crate) const ZIP_RETRY_MAX: Duration = Duration::from_secs(30);
 pub(crate) const ZIP_RETRY_PAUSE: Duration = Duration::from_millis(500);

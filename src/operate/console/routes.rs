@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::response::IntoResponse;
 use axum::routing::{any, get, post};
 use axum::{Extension, Router};
+use bytes::Bytes;
 use cairn_admin_listener::{AdminRouter, PortGuest};
 use cairn_config::S3Settings;
 use cairn_gateway::{ConsolePort, Gateway, Port, Visit};
@@ -21,6 +22,7 @@ use tower::ServiceExt as _;
 
 use crate::attempts::Attempts;
 use crate::json::{Answer, Failure};
+use crate::memory::{Memory, Reservation};
 use crate::{assets, backup, content, edit, effects, forward, links, manual, reach, rights, session, sign_in, zip};
 
 fn router() -> Router {
@@ -88,6 +90,7 @@ pub(crate) struct Shared {
     pub(crate) attempts: Attempts,
     pub(crate) previews: effects::lifecycle::Previews,
     pub(crate) zips: zip::OpenFolders,
+    pub(crate) memory: Memory,
 }
 
 /// A request, with everything that its handler needs.
@@ -100,6 +103,14 @@ pub(crate) struct Call {
 pub(crate) type Called = Extension<Arc<Call>>;
 
 impl Call {
+    /// Reads a large body, and reserves its memory as it arrives.
+    pub(crate) async fn read_reserved(&self, bytes_max: usize) -> Result<(Bytes, Reservation), S3Error> {
+        let mut reservation = Reservation::default();
+        let mut admit = |bytes| self.shared.memory.raise(&mut reservation, bytes);
+        let body = self.visit.read_admitted_body(bytes_max, &mut admit).await?;
+        Ok((body, reservation))
+    }
+
     pub(crate) fn model(&self) -> &Model {
         self.shared.gateway.model()
     }
@@ -124,7 +135,9 @@ impl Console {
     pub fn new(gateway: Gateway, admin: AdminRouter, settings: S3Settings) -> Self {
         let (attempts, zips) = (Attempts::default(), zip::OpenFolders::default());
         let previews = effects::lifecycle::Previews::default();
-        Self { router: router(), shared: Arc::new(Shared { gateway, admin, settings, attempts, previews, zips }) }
+        let memory = Memory::new(settings.console_memory_bytes);
+        let shared = Shared { gateway, admin, settings, attempts, previews, zips, memory };
+        Self { router: router(), shared: Arc::new(shared) }
     }
 }
 

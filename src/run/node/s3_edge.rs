@@ -307,7 +307,6 @@ impl Edge {
             import_roots: self.settings.data_path.import_roots.clone(),
             outbound_proxy: self.settings.data_path.outbound_proxy.clone(),
             credential_roots: self.settings.credential_roots.clone(),
-            spare_memory_bytes: self.settings.spare_memory_bytes,
             own_addresses: own_addresses(s3_address),
             website_listen: self.settings.website_listen,
             public_url: self.settings.console.public_url.as_ref().map(|url| format!("{}://{}", url.scheme, url.host)),

@@ -12,7 +12,6 @@ const PIECE_BYTES: usize = 16 << 10;
 const SALT_BYTES: usize = 32;
 const HEAD_BYTES: usize = SALT_BYTES + 1 + 8;
 const MEMORY_KIB: u32 = 64 << 10;
-pub(super) const DERIVATION_BYTES: u64 = MEMORY_KIB as u64 * 1_024;
 
 pub fn encrypt(secret: &str, entropy: &Entropy, plain: &[u8]) -> Vec<u8> {
     let mut head = entropy.bytes::<HEAD_BYTES>();

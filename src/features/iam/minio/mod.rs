@@ -21,7 +21,6 @@ mod users;
 
 use std::collections::BTreeSet;
 
-use cairn_model::Reservation;
 use cairn_model::admin::{AdminError, Entity};
 use cairn_model::identity::{AdminRight, AdminValues, ChosenPair, KeyPair, PairRules};
 use cairn_model::kms::ROOT_ACCOUNT;
@@ -155,7 +154,6 @@ impl Iam {
             Some(user) => (Some(self.derivations.turn_of(user.id.clone()).await?), user.account.as_str()),
             None => (None, ROOT_ACCOUNT),
         };
-        let _memory = self.memory_for_keys(route).await?;
         let mut store = Transaction::of(&self.model, account).await?.for_key_until(values.caller.key_expires());
         store.require_upgrade()?;
         let body = self.plain_body(&call).await?;
@@ -183,13 +181,6 @@ impl Iam {
         let mut response = Response::new(self.sent_body(&call, answer).await?);
         *response.status_mut() = route.status;
         Ok(response)
-    }
-
-    /// Reserves the memory in which the keys of a call are derived. A call does this before it changes anything, because
-    /// a client repeats a call that gets `SlowDown`.
-    async fn memory_for_keys(&self, route: &Route) -> Result<Reservation, S3Error> {
-        let bytes = if matches!(route.secrecy, Neither) { 0 } else { cipher::DERIVATION_BYTES };
-        self.model.spare_memory().reserve(bytes).await
     }
 
     /// Decrypts the body of a call, if its route has it encrypted.

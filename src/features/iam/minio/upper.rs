@@ -65,7 +65,6 @@ impl Iam {
         let query: Vec<_> = pairs(query).collect::<Option<_>>().ok_or(S3ErrorCode::InvalidURI)?;
         let rest = path.split_once(route.name).map_or("", |(_, rest)| rest);
         let rest = percent_decode_str(rest).decode_utf8().map_err(|_| S3ErrorCode::InvalidURI)?;
-        let _memory = self.memory_for_keys(route).await?;
         let body = self.plain_body(&call).await?;
         let calls = self.upper_calls.get().expect("the route came from there");
         let plain = PlainCall { route, administrator, rest: &rest, query: &query, body: &body };

@@ -64,8 +64,7 @@ pub(crate) async fn preview(call: Called) -> Answer {
         .0
         .take(&session, PREVIEWS)
         .ok_or_else(|| Failure::from(S3Error::from(S3ErrorCode::SlowDown)))?;
-    let _memory = call.model().spare_memory().reserve(LIFECYCLE_BODY_BYTES_MAX as u64).await?;
-    let body = call.visit.read_body(LIFECYCLE_BODY_BYTES_MAX + DOCUMENT_BYTES_MAX).await?;
+    let (body, _memory) = call.read_reserved(LIFECYCLE_BODY_BYTES_MAX + DOCUMENT_BYTES_MAX).await?;
     let asked: Asked = serde_json::from_slice(&body).map_err(|_| Failure::invalid("The request lacks a field."))?;
 
     let saved = bucket.document(DOCUMENT).and_then(|stored| LifecycleConfiguration::from_stored(stored).ok());

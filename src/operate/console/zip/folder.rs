@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use cairn_http_server::http1::ResponseBody;
-use cairn_model::Reservation;
 use cairn_s3::address::percent_decode;
 use cairn_s3::auth::sign::Signer;
 use cairn_s3::header::parse_iso_date;
@@ -16,6 +15,7 @@ use super::selection::{Selected, Selection};
 use crate::forward::{read_xml, request, require_success, sign};
 use crate::json::Failure;
 use crate::limits::{ZIP_ENTRIES_MAX, ZIP_ENTRY_BYTES, ZIP_NAME_BYTES_MAX, ZIP_RETRY_MAX, ZIP_RETRY_PAUSE, ZIPS};
+use crate::memory::Reservation;
 use crate::places::{Place, Places};
 use crate::routes::Call;
 use crate::session::Session;
@@ -121,16 +121,16 @@ impl Folder {
         for Selected { key, name, version_id, size, modified } in selection.objects {
             entries.add(Listed { key, name: Some(name), version_id, size, modified: time_of(&modified) })?;
         }
-        self.reserve_for(&mut entries).await?;
+        self.reserve_for(&mut entries)?;
         for folder in selection.folders {
             self.list_below(&format!("{}{folder}", self.place.key), &mut entries).await?;
         }
         Ok(entries)
     }
 
-    async fn reserve_for(&self, entries: &mut Entries) -> Result<(), Failure> {
+    fn reserve_for(&self, entries: &mut Entries) -> Result<(), Failure> {
         let bytes = entries.all.len() * ZIP_ENTRY_BYTES + 3 * entries.name_bytes;
-        Ok(self.call.model().spare_memory().raise(&mut entries.memory, bytes as u64).await?)
+        Ok(self.call.shared.memory.raise(&mut entries.memory, bytes)?)
     }
 
     async fn list_below(&self, prefix: &str, entries: &mut Entries) -> Result<(), Failure> {
@@ -153,7 +153,7 @@ impl Folder {
                     })?;
                 }
             }
-            self.reserve_for(entries).await?;
+            self.reserve_for(entries)?;
             token = page.next_continuation_token;
             if token.is_none() {
                 return Ok(());

@@ -39,9 +39,10 @@ impl Selection {
     /// Returns the selection in the request's body, and its digest.
     pub(super) async fn read(call: &Call, session: &Session) -> Result<(Self, String), Failure> {
         let _place = call.shared.zips.arriving_selections.take(session, ARRIVING_SELECTIONS).ok_or_else(busy)?;
-        let _memory = call.model().spare_memory().reserve(ZIP_SELECTION_BYTES_MAX as u64).await?;
-        let body = call.visit.read_body(ZIP_SELECTION_BYTES_MAX).await.map_err(Failure::from);
-        Self::parse(&body.map_err(|why| if why.code == "MaxMessageLengthExceeded" { too_large() } else { why })?)
+        let read = call.read_reserved(ZIP_SELECTION_BYTES_MAX).await.map_err(Failure::from);
+        let (body, _memory) =
+            read.map_err(|why| if why.code == "MaxMessageLengthExceeded" { too_large() } else { why })?;
+        Self::parse(&body)
     }
 
     /// Parses `selection=JSON`, which is how a browser sends a form of the type `text/plain`.
