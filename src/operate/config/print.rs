@@ -2,15 +2,24 @@
 
 use std::fmt::Write;
 
+use super::budget::MEMORY_BYTES_MIN;
 use super::key::{Count, Role};
 use super::keys::keys_of;
 use super::resolve::{Resolved, Source};
 use super::typed::memory_budget;
+use super::value;
 
 /// Returns the text of the file; secrets are redacted.
 pub fn print(role: Role, resolved: &Resolved) -> String {
     let mut page = format!("# cairn {}\n", role.name());
     let budget = memory_budget(role, resolved);
+    if let Some(Err(fault)) = resolved.one("memory").map(|text| value::size(text, MEMORY_BYTES_MIN, u64::MAX)) {
+        writeln!(
+            page,
+            "# The process will not start. memory: {fault}\n# The parts below are computed without that key."
+        )
+        .expect("writing to a String cannot fail");
+    }
     for key in keys_of(role) {
         let Some((values, source)) = resolved.with_source(key.name) else {
             if key.successor.is_some() {

@@ -29,7 +29,10 @@ pub fn size(text: &str, least: u64, most: u64) -> Result<u64, String> {
     let bytes = bytes_of(text).ok_or_else(|| format!("{text:?} is not a size, such as 64MiB, 1.5TiB or 500GB"))?;
     let bytes = u64::try_from(bytes).map_err(|_| format!("{text:?} is too large"))?;
     if bytes < least {
-        Err(format!("{text} is too small: it must be at least {}", size_text(least)))
+        // To Docker, `256M` means 256MiB.
+        let is_decimal = text.trim_end().trim_end_matches(['b', 'B']).ends_with(['k', 'K', 'm', 'M', 'g', 'G']);
+        let hint = if is_decimal { " (a unit without `i` is a power of 1,000, so M is 1,000,000)" } else { "" };
+        Err(format!("{text} is too small: it must be at least {}{hint}", size_text(least)))
     } else if bytes > most {
         Err(format!("{text} is too large: it must be at most {}", size_text(most)))
     } else {
@@ -131,6 +134,7 @@ mod tests {
     #[test]
     fn the_error_for_a_size_names_the_bound_with_a_unit() {
         assert_eq!(size("100MiB", 256 << 20, u64::MAX).unwrap_err(), "100MiB is too small: it must be at least 256MiB");
+        assert!(size("256M", 256 << 20, u64::MAX).unwrap_err().ends_with("so M is 1,000,000)"));
         assert_eq!(size("1MiB", 0, 64 << 10).unwrap_err(), "1MiB is too large: it must be at most 64KiB");
     }
 
