@@ -64,8 +64,8 @@ impl Maintenance {
         let ballast = Ballast::new(Arc::clone(&disk.directory));
         context.tasks.spawn("ballast", OnExit::Report, ballast.keep(context.clone(), locks.ballast));
         let turn = locks.compaction;
-        let mut scrub = DiskScrub::new(context.clone(), disk.id, Arc::clone(&disk.store), Arc::clone(&self.lost));
-        scrub.rate_min = self.scrub_rate;
+        let store = Arc::clone(&disk.store);
+        let scrub = DiskScrub::new(context.clone(), disk.id, store, Arc::clone(&self.lost), self.scrub_rate);
         context.tasks.spawn("scrub", OnExit::Report, scrub.run());
         let mut compaction = DiskCompaction::new(context.clone(), disk.id, Arc::clone(&disk.store), turn);
         let tasks = context.tasks.clone();

@@ -30,8 +30,8 @@ use cairn_runtime::{Context, Instant};
 use cairn_types::{DiskId, FragmentId, Label, UnixMillis};
 
 use crate::limits::{
-    MAINTENANCE_INTERVAL, SCRUB_BURST_BYTES, SCRUB_BYTES_PER_SECOND_MIN, SCRUB_CATCH_UP_MAX, SCRUB_INTERVAL,
-    SCRUB_RECHECK_PAUSE, SCRUB_RETRY, SCRUB_ROUND, SCRUB_SAVE_BYTES, SCRUB_SUSPECTS_MAX,
+    MAINTENANCE_INTERVAL, SCRUB_BURST_BYTES, SCRUB_CATCH_UP_MAX, SCRUB_INTERVAL, SCRUB_RECHECK_PAUSE, SCRUB_RETRY,
+    SCRUB_ROUND, SCRUB_SAVE_BYTES, SCRUB_SUSPECTS_MAX,
 };
 
 /// A fragment that its disk cannot read back any more.
@@ -64,7 +64,7 @@ pub(crate) struct DiskScrub {
     store: Arc<FragmentStore>,
     lost: Arc<dyn LostFragments>,
     /// Lowest rate in bytes per second.
-    pub(crate) rate_min: u64,
+    rate_min: u64,
     bytes_since_pause: u64,
     bytes_since_save: u64,
     /// The time at which the next burst of reads may begin. It keeps the scrub at its target rate: at 1 MiB per second,
@@ -108,14 +108,20 @@ impl From<GetError> for SegmentError {
 }
 
 impl DiskScrub {
-    pub(crate) fn new(context: Context, disk: DiskId, store: Arc<FragmentStore>, lost: Arc<dyn LostFragments>) -> Self {
+    pub(crate) fn new(
+        context: Context,
+        disk: DiskId,
+        store: Arc<FragmentStore>,
+        lost: Arc<dyn LostFragments>,
+        rate_min: u64,
+    ) -> Self {
         Self {
             schedule: context.clock.now(),
             context,
             disk,
             store,
             lost,
-            rate_min: SCRUB_BYTES_PER_SECOND_MIN,
+            rate_min,
             bytes_since_pause: 0,
             bytes_since_save: 0,
             failed: BTreeSet::new(),
@@ -292,8 +298,7 @@ impl DiskScrub {
         }
         if self.bytes_since_pause >= SCRUB_BURST_BYTES {
             let usage = self.store.usage();
-            let at_set_rate = Duration::from_micros(self.bytes_since_pause * 1_000_000 / self.rate_min);
-            self.schedule += time_for(self.bytes_since_pause, usage.live_bytes + usage.dead_bytes).min(at_set_rate);
+            self.schedule += time_for(self.bytes_since_pause, usage.live_bytes + usage.dead_bytes, self.rate_min);
             self.bytes_since_pause = 0;
             let now = self.context.clock.now();
             // Move the schedule forward if it is more than `SCRUB_CATCH_UP_MAX` behind. Otherwise, after a long delay,
@@ -345,10 +350,10 @@ fn until_due(progress: ScrubProgress, now: UnixMillis) -> Duration {
 }
 
 /// Returns how long the scrub should take for `bytes`, including the pause after reading them. `held` is the total
-/// number of bytes on the disk.
-fn time_for(bytes: u64, held: u64) -> Duration {
-    let per_second = (held / SCRUB_ROUND.as_secs()).max(SCRUB_BYTES_PER_SECOND_MIN);
-    Duration::from_millis(bytes.saturating_mul(1_000) / per_second)
+/// number of bytes on the disk, and `rate_min` the lowest rate in bytes per second.
+fn time_for(bytes: u64, held: u64, rate_min: u64) -> Duration {
+    let per_second = held.div_ceil(SCRUB_ROUND.as_secs()).max(rate_min);
+    Duration::from_micros(bytes.saturating_mul(1_000_000) / per_second)
 }
 
 #[cfg(test)]

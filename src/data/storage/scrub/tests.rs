@@ -12,6 +12,7 @@ use super::{
     ScrubProgress, UnixMillis, time_for, until_due,
 };
 use crate::Maintenance;
+use crate::limits::SCRUB_BYTES_PER_SECOND_MIN as RATE;
 use crate::node::{MountedDisk, fragment_of};
 use crate::tests::fragment;
 
@@ -21,7 +22,7 @@ const DISK: DiskId = DiskId(4);
 fn the_pauses_of_a_round_fit_its_time_limit_for_any_disk_size() {
     for held in [0, GIB, 16 << 40, 100 << 40] {
         let pauses = u32::try_from(held / SCRUB_BURST_BYTES).unwrap();
-        assert!(time_for(SCRUB_BURST_BYTES, held) * pauses <= SCRUB_ROUND, "{held}");
+        assert!(time_for(SCRUB_BURST_BYTES, held, RATE) * pauses <= SCRUB_ROUND, "{held}");
     }
 }
 
@@ -118,7 +119,7 @@ fn a_scrub_round_resumes_after_a_restart() {
         let store = open(&disk, &kv).await;
         let recorder = Arc::new(Recorder::default());
         let context = Context::current();
-        let scrub = DiskScrub::new(context.clone(), DISK, Arc::clone(&store), Arc::clone(&recorder) as _);
+        let scrub = DiskScrub::new(context.clone(), DISK, Arc::clone(&store), Arc::clone(&recorder) as _, RATE);
         context.tasks.spawn("scrub", OnExit::Report, scrub.run());
         sleep(600).await;
         let progress = store.scrub_progress();
@@ -142,7 +143,7 @@ async fn scrub_with_fault(fault: impl FnOnce(&SimDisk)) -> (Vec<BlobId>, Vec<boo
     }
     let recorder = Arc::new(Recorder::default());
     let context = Context::current();
-    let scrub = DiskScrub::new(context.clone(), DISK, Arc::clone(&store), Arc::clone(&recorder) as _);
+    let scrub = DiskScrub::new(context.clone(), DISK, Arc::clone(&store), Arc::clone(&recorder) as _, RATE);
     fault(&disk);
     context.tasks.spawn("scrub", OnExit::Report, scrub.run());
     sleep(900).await;
@@ -170,7 +171,7 @@ async fn scrub_of(disk: &SimDisk, kv: &SimKv) -> DiskScrub {
     for sequence in 1..=30 {
         store.put(fragment_of(fragment(sequence, 0, 600_000))).await.unwrap();
     }
-    DiskScrub::new(Context::current(), DISK, store, Arc::new(Recorder::default()))
+    DiskScrub::new(Context::current(), DISK, store, Arc::new(Recorder::default()), RATE)
 }
 
 #[test]
@@ -225,7 +226,7 @@ fn the_time_for_reading_shortens_the_pauses() {
         let clock = Context::current().clock;
         let began = clock.now();
         assert!(scrub.round(clock.wall()).await.is_ok());
-        let (took, planned) = (clock.now() - began, time_for(scrub.store.scrub_progress().bytes, 0));
+        let (took, planned) = (clock.now() - began, time_for(scrub.store.scrub_progress().bytes, 0, RATE));
         assert!(took.abs_diff(planned) < Duration::from_secs(1), "{took:?} instead of {planned:?}");
     });
 }
@@ -239,7 +240,7 @@ fn a_higher_rate_ends_the_round_sooner() {
         let began = clock.now();
         assert!(scrub.round(clock.wall()).await.is_ok());
         let took = clock.now() - began;
-        let usual = time_for(scrub.store.scrub_progress().bytes, 0);
+        let usual = time_for(scrub.store.scrub_progress().bytes, 0, RATE);
         assert!((usual / 200..usual / 50).contains(&took), "{took:?} of {usual:?}");
     });
 }
@@ -255,7 +256,7 @@ fn a_round_that_skipped_a_segment_is_incomplete_after_a_restart_too() {
         scrub.failed.insert(starts[0]);
         scrub.save(ScrubProgress { began: long_ago, next: Some(starts[1]), ..ScrubProgress::default() }).await;
 
-        let mut restarted = DiskScrub::new(context.clone(), DISK, Arc::clone(&store), scrub.lost);
+        let mut restarted = DiskScrub::new(context.clone(), DISK, Arc::clone(&store), scrub.lost, RATE);
         assert!(restarted.round(context.clock.wall()).await.is_ok());
         assert_eq!(store.scrub_progress().ended, UnixMillis::default());
         assert!(restarted.round(context.clock.wall()).await.is_ok());
