@@ -21,8 +21,10 @@ pub fn start(level: &str, json: bool) -> Result<()> {
     // Silence openraft's module `raft_inner`. During a normal stop, it logs an error for each call that still reaches a
     // member of a shard. Nothing is lost, because the callers get the same error.
     let filter = filter.add_directive("openraft::raft::raft_inner=off".parse().expect("the directive is valid"));
-    let builder =
-        tracing_subscriber::fmt().with_env_filter(filter).with_span_events(FmtSpan::NONE).with_writer(std::io::stderr);
+    let builder = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_span_events(FmtSpan::NONE)
+        .with_writer(|| Escaping(std::io::stderr()));
     let quiet_stop = filter_fn(|event| !reports_stopped_member(event));
     let started = if json {
         builder.json().finish().with(quiet_stop).try_init()
@@ -30,6 +32,27 @@ pub fn start(level: &str, json: bool) -> Result<()> {
         builder.with_ansi(false).finish().with(quiet_stop).try_init()
     };
     started.map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
+}
+
+/// Escapes control characters, so that a path or a name in a field cannot steer the terminal that shows the log.
+struct Escaping<W>(W);
+
+impl<W: std::io::Write> std::io::Write for Escaping<W> {
+    fn write(&mut self, line: &[u8]) -> std::io::Result<usize> {
+        let mut escaped = Vec::with_capacity(line.len());
+        for byte in line {
+            if *byte < b' ' && !matches!(byte, b'\n' | b'\t') {
+                escaped.extend(byte.escape_ascii());
+            } else {
+                escaped.push(*byte);
+            }
+        }
+        self.0.write_all(&escaped).map(|()| line.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        self.0.flush()
+    }
 }
 
 /// Returns whether openraft reports that a heartbeat or an append has found its member stopped. These two modules log
@@ -46,6 +69,13 @@ mod tests {
 
     /// `LevelFilter::current` covers the subscribers of all threads, so the tests that make one take turns.
     pub(crate) static SUBSCRIBERS: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+
+    #[test]
+    fn a_line_cannot_steer_a_terminal() {
+        let mut writer = super::Escaping(Vec::new());
+        std::io::Write::write_all(&mut writer, "path=/é\x1b[2J\r\n".as_bytes()).unwrap();
+        assert_eq!(writer.0, "path=/é\\x1b[2J\\r\n".as_bytes());
+    }
 
     #[test]
     fn a_late_heartbeat_or_append_is_no_error_but_a_failed_member_is() {
