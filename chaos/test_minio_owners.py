@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import socket
 import tempfile
 from pathlib import Path
 
@@ -10,7 +11,7 @@ import pytest
 
 from harness import file_systems
 from harness.dropin import client, minio
-from harness.processes import Daemon, cairn_binary, clean_environment, run
+from harness.processes import Daemon, cairn_binary, clean_environment, free_port, run
 
 pytestmark = [
     pytest.mark.faults,
@@ -70,8 +71,8 @@ def serve(links, data, uid, launcher=()):
     return daemon.log_path.read_text()
 
 
-def refusal(links, *data, launcher=()):
-    command = [*launcher, links / "minio", "server", *data, "--address=127.0.0.1:0", "--console-address=127.0.0.1:0"]
+def refusal(links, *data, launcher=(), console="127.0.0.1:0"):
+    command = [*launcher, links / "minio", "server", *data, "--address=127.0.0.1:0", f"--console-address={console}"]
     environment = clean_environment(HOME=str(links), CAIRN_ADMIN_LISTEN="127.0.0.1:0")
     done = run(command, environment, seconds=60, check=False)
     assert done.returncode == 1, done
@@ -112,24 +113,76 @@ def test_a_chown_that_changes_nothing_counts_as_refused(links, folder):
     data.chmod(0o777)
     for _ in range(2):
         assert "That user can write there" in serve(links, data, CAIRN_UID, ignoring)
+    (data / "cluster-key").chmod(0o400)
+    assert "That user can write there" in serve(links, data, CAIRN_UID, ignoring)
+    (data / "auto_backups/@eaDir").mkdir(mode=0o700, parents=True)
+    assert "cannot write every file (auto_backups" in serve(links, data, CAIRN_UID, ignoring)
+    (data / "fragments/identity").chmod(0o400)
+    assert "that user cannot write there (fragments/identity" in refusal(links, data, launcher=ignoring)
 
 
-def test_the_files_of_an_earlier_user_on_a_share_are_named_and_stay_usable(links, folder, developer):
+def test_the_files_of_an_earlier_user_on_a_share_are_served_as_that_user(links, folder, developer):
     open_folder(folder / "backing")
     with file_systems.pass_through(folder) as mounted:
         serve(links, mounted, DEVELOPER_UID, developer)
-        assert "that user cannot write there (fragments/" in refusal(links, mounted)
+        serve(links, mounted, DEVELOPER_UID)
         serve(links, mounted, DEVELOPER_UID, developer)
 
 
-def test_a_refused_start_gives_the_files_of_all_directories_back(links, folder, developer):
+def test_no_start_as_root_takes_the_files_of_an_earlier_user(links, folder, developer):
     data = open_folder(folder / "data")
     serve(links, data, DEVELOPER_UID, developer)
-    before = owners(data)
-    with file_systems.pass_through(folder) as mounted:
-        message = refusal(links, data, mounted)
-    assert owners(data) == before and "All files have the same owners as before" in message
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        assert "Address already in use" in refusal(links, data, console=f"127.0.0.1:{taken.getsockname()[1]}")
     serve(links, data, DEVELOPER_UID, developer)
+    serve(links, data, DEVELOPER_UID)
+    assert data.stat().st_uid == 0
+
+
+@pytest.fixture
+def data_of_root(links, folder):
+    """A data directory in which all files belong to root, as after a restore with `cp -r`."""
+    data = folder / "data"
+    assert f"uid {CAIRN_UID} is the new owner of {data}" in serve(links, data, CAIRN_UID)
+    run(["chown", "-R", "0:0", data])
+    return data
+
+
+def test_a_refused_start_gives_the_files_of_all_directories_back(links, folder, data_of_root):
+    before = owners(data_of_root)
+    with file_systems.pass_through(folder) as mounted:
+        message = refusal(links, data_of_root, mounted)
+    assert owners(data_of_root) == before and "All files have the same owners as before" in message
+
+
+def test_a_copy_made_of_hard_links_keeps_its_owners(links, folder, data_of_root):
+    run(["cp", "-al", data_of_root, folder / "copy"])
+    before = owners(folder)
+    assert "it has hard links or is mounted" in refusal(links, data_of_root)
+    assert owners(folder) == before
+
+
+def test_a_mounted_cluster_key_keeps_its_owner(links, folder, data_of_root):
+    key = Path(shutil.copy(data_of_root / "cluster-key", folder / "key"))
+    os.chown(key, 0, CAIRN_UID)
+    key.chmod(0o440)
+    mounting = ["unshare", "--mount", "sh", "-c", f'mount --bind {key} {data_of_root}/cluster-key && exec "$@"', "sh"]
+    assert "cluster-key: left out" in serve(links, data_of_root, CAIRN_UID, mounting)
+    assert key.stat().st_uid == 0
+
+
+def test_a_backup_to_a_folder_of_root_names_the_command_that_helps(links, folder):
+    backups, admin = folder / "backups", f"127.0.0.1:{free_port()}"
+    backups.mkdir()
+    with minio(links, str(folder / "data"), CAIRN_BACKUP_TO=str(backups), CAIRN_ADMIN_LISTEN=admin):
+        keys = {"CAIRN_ADMIN_ACCESS_KEY": "minioadmin", "CAIRN_ADMIN_SECRET_KEY": "minioadmin"}
+        environment = clean_environment(HOME=str(folder), CAIRN_ADMIN_ENDPOINT=f"http://{admin}", **keys)
+        back_up = [cairn_binary(), "admin", "job", "run", "backup", "--wait"]
+        failed = run(back_up, environment, check=False)
+        assert f"`chown -R {CAIRN_UID} {backups}`" in (failed.stdout + failed.stderr).decode()
+        run(["chown", "-R", str(CAIRN_UID), backups])
+        run(back_up, environment)
+        assert any(backups.iterdir())
 
 
 def test_no_file_is_handed_over_if_root_may_not_change_its_user(links, folder):
@@ -152,6 +205,8 @@ def test_in_a_user_namespace_with_one_id_only_an_ordinary_user_stays_its_root(li
         pytest.skip("this machine gives ordinary users no user namespace")
     data = folder / "data"
     assert "this user namespace lacks uid 65532" in refusal(links, data, launcher=namespace)
+    nested = ["unshare", "--user", "--map-user=1000", "--map-group=1000", *namespace]
+    assert "this user namespace lacks uid 65532" in refusal(links, data, launcher=nested)
     os.chown(data, DEVELOPER_UID, DEVELOPER_UID)
     log = serve(links, data, DEVELOPER_UID, [*developer, *namespace])
     assert f"the server stays its root, which is uid {DEVELOPER_UID} outside" in log

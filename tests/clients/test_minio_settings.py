@@ -85,7 +85,7 @@ def test_variables_whose_loss_would_let_somebody_in_stop_the_start(links):
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root changes its user")
 def test_a_directory_that_the_new_user_cannot_reach_names_the_change_of_user(links, tmp_path):
     tmp_path.chmod(0o700)
-    assert "changed from root to uid 65532, and that user cannot reach" in refusal(links, tmp_path / "data")
+    assert "as uid 65532 instead of root, and that user cannot reach" in refusal(links, tmp_path / "data")
 
 
 @pytest.mark.slow

@@ -97,11 +97,14 @@ pub(super) fn run(command_line: Vec<OsString>) -> Result<()> {
 
     // Up to here nothing was changed, and no port was opened.
     buckets.add_folders(&config.data[0])?;
-    let mut warnings = privileges::drop_root(&mut config)?;
+    let privileges::Remarks { changes, mut warnings } = privileges::drop_root(&mut config)?;
     let ignored = IGNORED_FLAGS.iter().filter(|name| matches.contains_id(name)).map(|name| format!("--{name}"));
     warnings.extend(ignored.chain(variables.unused()).map(|name| format!("{name} is ignored")));
     settle_admin_port(&mut config)?;
     cairn_process::run_process(Role::Server, &config.common.clone(), async |mut process| {
+        for change in changes {
+            tracing::info!("{change}");
+        }
         for warning in warnings {
             tracing::warn!("{warning}");
         }

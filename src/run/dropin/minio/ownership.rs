@@ -1,4 +1,4 @@
-//! Gives Cairn's files in a volume to another user, and gives them back if the server cannot start as that user.
+//! Gives Cairn's files in a volume to another user, and gives them back if that user cannot use a volume.
 //!
 //! All work goes through file descriptors instead of paths. With paths, an attacker could replace a folder with a link
 //! meanwhile, and so become the owner of files outside the volume.
@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use cairn_directories::OWN_NAMES;
-use rustix::fs::{AtFlags, Dir, Gid, Mode, OFlags, Uid, chownat, openat};
+use rustix::fs::{AtFlags, Dir, Gid, Mode, OFlags, StatxAttributes, StatxFlags, Uid, chownat, openat, statx};
 use rustix::io::Errno;
 
 /// Opens a file, folder or link itself. That needs no right to it.
@@ -31,9 +31,19 @@ pub(super) struct Handover(BTreeMap<(u64, u64), Owner>);
 impl Handover {
     /// Makes `owner` the owner of the directory and of Cairn's files there. Other files keep their owner. Stops at the
     /// first file that keeps its owner, also if `chown` has reported success.
+    ///
+    /// A file that is also known outside the directory keeps its owner too. That is an error only after all other files
+    /// are handed over, because `owner` may still be able to use the file.
     pub(super) fn give(&mut self, directory: &File, owner: Owner) -> io::Result<()> {
-        let mut give = |entry: &File, _: &Path| {
+        let mut kept = None;
+        let mut give = |entry: &File, name: &Path| {
             let before = entry.metadata()?;
+            if is_shared(entry, &before) {
+                if before.uid() != owner.uid {
+                    kept = Some(naming(name, &io::Error::other("left out, because it has hard links or is mounted")));
+                }
+                return Ok(());
+            }
             change_owner(entry, owner)?;
             self.0.entry(id_of(&before)).or_insert(Owner { uid: before.uid(), gid: before.gid() });
             let is_given = entry.metadata()?.uid() == owner.uid;
@@ -41,7 +51,8 @@ impl Handover {
         };
         visit_own(directory, &mut give)?;
         // The directory comes last, so that the next start finishes the work after a crash.
-        give(directory, Path::new(""))
+        give(directory, Path::new(""))?;
+        kept.map_or(Ok(()), Err)
     }
 
     /// Restores the earlier owners in one directory.
@@ -65,6 +76,17 @@ impl Handover {
     }
 }
 
+/// Returns whether a file has other names: it has hard links, as after `cp -al`, or it is mounted from elsewhere. A
+/// mounted folder does not count, because an operator has given it to Cairn, such as a fast volume for `index`.
+fn is_shared(entry: &File, metadata: &Metadata) -> bool {
+    // Linux reports mounts in this way from version 5.8 on.
+    let is_mounted = || {
+        statx(entry, "", AtFlags::EMPTY_PATH, StatxFlags::empty())
+            .is_ok_and(|found| found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+    };
+    !metadata.is_dir() && (metadata.nlink() > 1 || is_mounted())
+}
+
 fn id_of(file: &Metadata) -> (u64, u64) {
     (file.dev(), file.ino())
 }
@@ -79,8 +101,13 @@ fn change_owner(entry: &File, owner: Owner) -> io::Result<()> {
 type Visitor<'a> = dyn FnMut(&File, &Path) -> io::Result<()> + 'a;
 
 /// Visits Cairn's files and folders in a data directory. A folder comes after its content. Follows no link.
-pub(super) fn visit_own(directory: &File, visitor: &mut Visitor<'_>) -> io::Result<()> {
-    OWN_NAMES.iter().try_for_each(|name| visit(directory, OsStr::new(name), Path::new(""), visitor))
+fn visit_own(directory: &File, visitor: &mut Visitor<'_>) -> io::Result<()> {
+    OWN_NAMES.iter().try_for_each(|name| visit_one(directory, name, visitor))
+}
+
+/// Visits one file or folder of a data directory, like [`visit_own`].
+pub(super) fn visit_one(directory: &File, name: &str, visitor: &mut Visitor<'_>) -> io::Result<()> {
+    visit(directory, OsStr::new(name), Path::new(""), visitor)
 }
 
 fn visit(parent: &File, name: &OsStr, parent_path: &Path, visitor: &mut Visitor<'_>) -> io::Result<()> {

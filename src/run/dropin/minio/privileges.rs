@@ -2,7 +2,7 @@
 //! files from a MinIO installation often belong to root.
 
 use std::ffi::OsStr;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::os::fd::IntoRawFd as _;
 use std::os::unix::ffi::OsStrExt as _;
@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use cairn_config::ServerConfig;
-use cairn_directories::TEST_FILE;
+use cairn_directories::{CLUSTER_KEY_FILE, FRAGMENTS, INDEX, METADATA, OWN_NAMES, ROWS, TEST_FILE};
 use nix::unistd::{getegid, geteuid, getgroups, setegid, seteuid, setgid, setgroups, setuid};
 use rustix::fs::{Access, AtFlags, CWD, MemfdFlags, Mode, accessat, memfd_create, mkdirat, openat, readlinkat};
 use rustix::io::Errno;
 
-use super::ownership::{HANDLE, Handover, Owner, visit_own};
+use super::ownership::{HANDLE, Handover, Owner, visit_one};
 
 /// The uid and gid of Cairn's images.
 const CAIRN_ID: u32 = 65_532;
@@ -26,11 +26,18 @@ const LINK_DEPTH_MAX: u32 = 40;
 
 const ADVICE: &str = "Start the container as a user who may write to the volume, for example with `user: \"1000\"`";
 
+/// Lines for the log, which is not set up yet.
+#[derive(Default)]
+pub(super) struct Remarks {
+    pub(super) changes: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
 /// Gives the data directories to an ordinary user, and becomes that user permanently. TLS files that this user cannot
-/// read are replaced with copies in memory. Does nothing unless the process runs as root. Returns warnings for the log.
-pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
+/// read are replaced with copies in memory. Does nothing unless the process runs as root.
+pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Remarks> {
     if !geteuid().is_root() {
-        return Ok(Vec::new());
+        return Ok(Remarks::default());
     }
     let mut key_files = Vec::new();
     for path in config.s3.certificates.iter_mut().flat_map(|files| [&mut files.chain, &mut files.key]) {
@@ -40,19 +47,20 @@ pub(super) fn drop_root(config: &mut ServerConfig) -> Result<Vec<String>> {
     let data = config.data.iter().map(open).collect::<Result<Vec<_>>>()?;
     let owner = owner_of(&data);
     if let Some(warning) = reason_to_stay_root(owner)? {
-        return Ok(vec![warning]);
+        return Ok(Remarks { changes: Vec::new(), warnings: vec![warning] });
     }
     let cannot_change = || format!("cannot change from root to uid {}. {ADVICE}", owner.uid);
     // Try the change first: without it, no file may get a new owner.
     leave_groups().and_then(|()| acting_as(owner, || ())).with_context(cannot_change)?;
-    let mut warnings = hand_over_all(&data, &config.data, owner)?;
+    let mut remarks = hand_over_all(&data, &config.data, owner)?;
     setgid(owner.gid.into()).and_then(|()| setuid(owner.uid.into())).with_context(cannot_change)?;
 
     for (file, path) in key_files.into_iter().filter(|(_, path)| File::open(path).is_err()) {
-        warnings.push(format!("uid {} cannot read {}: restart after renewing this file", owner.uid, path.display()));
+        let warning = format!("uid {} cannot read {}: restart after renewing this file", owner.uid, path.display());
+        remarks.warnings.push(warning);
         *path = copy_in_memory(file)?;
     }
-    Ok(warnings)
+    Ok(remarks)
 }
 
 /// Returns a warning if `owner` does not exist in the user namespace of this process, and its root is an ordinary user
@@ -66,7 +74,9 @@ fn reason_to_stay_root(owner: Owner) -> Result<Option<String>> {
         return Ok(None);
     }
     let lack = format!("this user namespace lacks uid {} or gid {}", owner.uid, owner.gid);
-    match id_outside(&users, 0) {
+    // The map tells only about the parent namespace, which may be nested too. This file belongs to the host's root.
+    let is_ordinary = fs::metadata("/proc/sys/kernel/ostype").is_ok_and(|file| file.uid() != 0);
+    match id_outside(&users, 0).filter(|_| is_ordinary) {
         None | Some(0) => bail!("cannot change from root, because {lack}. Map these ids. Or: {ADVICE}"),
         Some(uid) => Ok(Some(format!("{lack}, so the server stays its root, which is uid {uid} outside of it"))),
     }
@@ -98,14 +108,13 @@ fn acting_as<T>(owner: Owner, work: impl FnOnce() -> T) -> nix::Result<T> {
 }
 
 /// Hands all directories over. If `owner` cannot use one of them, all files get their earlier owners back, so that the
-/// user who ran the server before still can. Returns warnings for the log.
-fn hand_over_all(data: &[File], paths: &[PathBuf], owner: Owner) -> Result<Vec<String>> {
+/// user who ran the server before still can.
+fn hand_over_all(data: &[File], paths: &[PathBuf], owner: Owner) -> Result<Remarks> {
     let mut handover = Handover::default();
-    let each = data.iter().zip(paths).map(|(directory, path)| hand_over(&mut handover, directory, path, owner));
-    let error = match each.collect::<Result<Vec<_>>>() {
-        Ok(warnings) => return Ok(warnings.into_iter().flatten().collect()),
-        Err(error) => error,
-    };
+    let mut remarks = Remarks::default();
+    let hand_over_one =
+        |(directory, path): (&File, &PathBuf)| hand_over(&mut handover, directory, path, owner, &mut remarks);
+    let Err(error) = data.iter().zip(paths).try_for_each(hand_over_one) else { return Ok(remarks) };
     for directory in data {
         handover.take_back(directory);
     }
@@ -116,46 +125,73 @@ fn hand_over_all(data: &[File], paths: &[PathBuf], owner: Owner) -> Result<Vec<S
 }
 
 /// Gives a directory of root to `owner`. If the file system refuses that, it is enough that `owner` can write there,
-/// and the result is a warning.
-fn hand_over(handover: &mut Handover, directory: &File, path: &Path, owner: Owner) -> Result<Option<String>> {
+/// and a warning says so.
+fn hand_over(
+    handover: &mut Handover,
+    directory: &File,
+    path: &Path,
+    owner: Owner,
+    remarks: &mut Remarks,
+) -> Result<()> {
     let uid = owner.uid;
     let shown = path.display();
-    let given = if directory.metadata()?.uid() == 0 { handover.give(directory, owner) } else { Ok(()) };
+    // A user who has already served from a folder of root does not become its owner: other users may share it.
+    let is_in_use = uid != CAIRN_ID
+        && earlier_user(directory).is_some_and(|earlier| earlier.uid() == uid)
+        && matches!(acting_as(owner, || try_using(directory, path))?, Ok(None));
+    let is_needed = directory.metadata()?.uid() == 0 && !is_in_use;
+    let given = if is_needed { handover.give(directory, owner) } else { Ok(()) };
     let Err(refusal) = given else {
         acting_as(owner, || File::open(path))?.with_context(|| {
             format!(
-                "the server has changed from root to uid {uid}, and that user cannot reach {shown}. Let every user \
+                "the server must run as uid {uid} instead of root, and that user cannot reach {shown}. Let every user \
                  pass the folders above it (chmod o+x), or choose another directory"
             )
         })?;
-        return Ok(None);
+        remarks
+            .changes
+            .extend(is_needed.then(|| format!("uid {uid} is the new owner of {shown} and of Cairn's files there")));
+        return Ok(());
     };
     let refusal = format!("cannot make {shown} belong to uid {uid} (chown: {refusal})");
-    match acting_as(owner, || try_writing(directory, path))? {
+    let outcome = match acting_as(owner, || try_using(directory, path))? {
         Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => bail!(
             "{refusal}, and that user cannot write there ({error}). Let uid {uid} write to the folder and its files, \
              in the settings of the share or in the options of the mount (such as `uid={uid}`). Or: {ADVICE}"
         ),
         // The server copes with a full or failing device, and reports it.
-        Err(error) => Ok(Some(format!("{refusal}, and a test write as that user has failed: {error}"))),
-        Ok(()) => Ok(Some(format!("{refusal}. That user can write there, so the server runs as it all the same"))),
-    }
+        Err(error) => format!("{refusal}, and a test write as that user has failed: {error}"),
+        Ok(None) => format!("{refusal}. That user can write there, so the server runs as it all the same"),
+        Ok(Some(error)) => format!("{refusal}. The server runs as that user, who cannot write every file ({error})"),
+    };
+    remarks.warnings.push(outcome);
+    Ok(())
 }
 
-/// Fails unless this user can create a file in the directory and open it again, and can write Cairn's existing files.
+/// Fails unless this user can create a file in the directory and open it again, can write the stored data, and can read
+/// the cluster key. Returns the error of any other file of Cairn that is not writable, such as a protected backup.
 /// Only an attempt can tell: on a share, the owners and modes that `stat` shows need not be the ones that count.
-fn try_writing(directory: &File, path: &Path) -> io::Result<()> {
+fn try_using(directory: &File, path: &Path) -> io::Result<Option<io::Error>> {
     let reopen = |file: &Path| OpenOptions::new().read(true).write(true).open(file).map(drop);
     let file = path.join(TEST_FILE);
     let _ = fs::remove_file(&file);
     OpenOptions::new().write(true).create_new(true).mode(0o600).open(&file)?;
     reopen(&file).and(fs::remove_file(&file))?;
-    visit_own(directory, &mut |entry, name| match entry.metadata()?.file_type() {
+    let mut try_entry = |entry: &File, name: &Path| match entry.metadata()?.file_type() {
+        kind if kind.is_file() && name == Path::new(CLUSTER_KEY_FILE) => File::open(path.join(name)).map(drop),
         kind if kind.is_file() => reopen(&path.join(name)),
         // A test file that a crash left in such a folder would stop a journal from opening. So only ask.
         kind if kind.is_dir() => Ok(accessat(CWD, path.join(name), Access::WRITE_OK, AtFlags::EACCESS)?),
         _ => Ok(()),
-    })
+    };
+    let mut tolerated = None;
+    for name in OWN_NAMES {
+        match visit_one(directory, name, &mut try_entry) {
+            Err(error) if [FRAGMENTS, INDEX, METADATA, ROWS, CLUSTER_KEY_FILE].contains(name) => return Err(error),
+            tried => tolerated = tolerated.or(tried.err()),
+        }
+    }
+    Ok(tolerated)
 }
 
 /// Opens a data directory, and creates it if it is missing. Every symbolic link in the path must belong to root. The
@@ -199,12 +235,19 @@ fn walk(mut folder: File, path: &Path, link_depth: u32) -> io::Result<File> {
     Ok(folder)
 }
 
-/// Returns the ordinary user who owns one of the directories, or else Cairn's own user. So if a developer mounts a
-/// project's folder `./data`, the developer remains its owner.
+/// Returns the ordinary user who owns one of the directories, or else one who has served from them, or else Cairn's own
+/// user. So if a developer mounts a project's folder `./data`, the developer remains its owner.
 fn owner_of(data: &[File]) -> Owner {
     let owned = data.iter().filter_map(|directory| directory.metadata().ok()).find(|metadata| metadata.uid() != 0);
+    let owned = owned.or_else(|| data.iter().find_map(earlier_user));
     let (uid, gid) = owned.map_or((CAIRN_ID, CAIRN_ID), |metadata| (metadata.uid(), metadata.gid()));
     Owner { uid, gid: if gid == 0 { CAIRN_ID } else { gid } }
+}
+
+/// Returns the metadata of the folder `fragments`, if an ordinary user owns it. Every start creates that folder.
+fn earlier_user(directory: &File) -> Option<Metadata> {
+    let found = File::from(openat(directory, FRAGMENTS, HANDLE, Mode::empty()).ok()?).metadata().ok()?;
+    (found.is_dir() && found.uid() != 0).then_some(found)
 }
 
 /// Returns the path of a copy that only this process can read. The copy lives until the process ends.

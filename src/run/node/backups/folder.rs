@@ -144,10 +144,20 @@ impl Folder {
         let folder = self.clone();
         let done = in_directory(&self.path, move |_| {
             let _occupied = occupied;
-            folder.check_mounted().and_then(|()| work(&folder))
+            folder.check_mounted().and_then(|()| work(&folder)).map_err(|error| folder.with_advice(error))
         });
         let clock = Context::current().clock;
         clock.within(ANSWER_WAIT_MAX, done).await.map_err(|_| silent())?
+    }
+
+    /// Names the user that lacks a right. It need not be the one who started the process: `minio server` leaves root.
+    fn with_advice(&self, error: anyhow::Error) -> anyhow::Error {
+        if error.downcast_ref::<std::io::Error>().is_none_or(|cause| cause.kind() != ErrorKind::PermissionDenied) {
+            return error;
+        }
+        let uid = nix::unistd::geteuid();
+        let path = self.path.display();
+        error.context(format!("Cairn runs as uid {uid}, and needs to write to the folder (`chown -R {uid} {path}`)"))
     }
 
     fn check_mounted(&self) -> Result<()> {
