@@ -187,6 +187,21 @@ def test_writes_resume_after_another_program_has_filled_the_device(new_device, o
     assert_survives_a_kill(server, bucket, assert_recovers(server, bucket, expected | load.acknowledged))
 
 
+def test_a_start_on_a_full_device_without_ballast_asks_for_space_and_then_goes_on(new_device, own_server):
+    device = new_device("ext4", 1536 * MIB)
+    server = start_on(device, own_server)
+    bucket = create_bucket(server)
+    expected = put_all(server, bucket, objects("before"))
+    server.kill()
+    with device.filled():
+        server.launch()
+        wait_until(lambda: "waiting for a majority" in server.logs(), "the log says why the server waits")
+        assert f"{server.disks()[0]} is full. Free some space" in server.logs()
+        assert "mend one of them" not in server.logs()
+    wait_until(server.admin.ready, "the server goes on")
+    assert_recovers(server, bucket, expected)
+
+
 @pytest.mark.alone
 def test_writes_resume_after_a_quota_is_raised(new_device, own_server):
     device = new_device("btrfs", 1536 * MIB)
@@ -217,6 +232,7 @@ def test_subvolumes_count_as_one_device(new_device, own_server):
         run(["btrfs", "subvolume", "create", disk])
     wait_for_active_disks(server.start(), 3)
     wait_until(lambda: "data directories are on one device" in whole_log(server), "the log names the shared device")
+    assert b"but 3 disks share one device" in server.admin.command("status").stdout
 
 
 def test_with_the_marker_file_of_the_systemd_unit_empty_directories_make_no_second_cluster(own_server):
@@ -273,12 +289,13 @@ def notices(admin, kind="network_file_system"):
 
 NO_DIRECT, NO_FALLOCATE, NO_LINKS = "no direct I/O", "no fallocate", "no hard links"
 NO_DSYNC, NO_NOWAIT, OPEN_MODE = "no reliable RWF_DSYNC", "no RWF_NOWAIT", "the mode 777 instead of 600"
+FUSE = "a FUSE file system, whose syncs Cairn cannot check"
 # The lines of the log for each file system. The kernel's version decides about `NO_NOWAIT`.
 REMARKS = {
     "overlayfs": set(),
-    "zfs_fuse": {NO_FALLOCATE, NO_DSYNC},
-    "exfat": {NO_FALLOCATE, NO_DSYNC, NO_LINKS, OPEN_MODE},
-    "pass_through": {NO_DIRECT, NO_FALLOCATE, NO_DSYNC, NO_LINKS},
+    "zfs_fuse": {NO_FALLOCATE, NO_DSYNC, FUSE},
+    "exfat": {NO_FALLOCATE, NO_DSYNC, NO_LINKS, OPEN_MODE, FUSE},
+    "pass_through": {NO_DIRECT, NO_FALLOCATE, NO_DSYNC, NO_LINKS, FUSE},
 }
 # exFAT would take these for one name, or refuse them.
 ODD_KEYS = ["case", "CASE", 'a:b*c?"d<e>f|g\\h', "dot."]
@@ -298,7 +315,7 @@ def test_objects_survive_a_kill_and_each_fallback_has_one_line_in_the_log(mounte
     assert_survives_a_kill(server, bucket, assert_recovers(server, bucket, expected))
 
     log, starts = whole_log(server), 3
-    for remark in (NO_DIRECT, NO_FALLOCATE, NO_LINKS, NO_DSYNC, OPEN_MODE):
+    for remark in (NO_DIRECT, NO_FALLOCATE, NO_LINKS, NO_DSYNC, OPEN_MODE, FUSE):
         assert log.count(remark) == (starts if remark in REMARKS[kind] else 0), remark
     assert log.count(NO_NOWAIT) in (0, starts)
     assert not list(server.disks()[0].glob(".cairn-probe-*")) and not notices(server.admin)
@@ -330,6 +347,14 @@ def test_a_file_system_without_page_cache_gets_a_sync_for_each_upload(mounted, o
         put_all(server, bucket, [(f"next/{number}", BLOB)])
         synced = (folder.parent / "mount.log").read_text()[known:]
         assert "/fragments/" in synced and "/metadata/log/" in synced, synced
+
+
+def test_a_fuse_program_without_syncs_cannot_be_noticed_but_gets_a_warning(mounted, own_server):
+    folder = mounted("pass_through", dict.fromkeys(["fsync", "fdatasync", "fsync of a folder"], "ENOSYS"))
+    server = start_in(folder, own_server)
+    put_all(server, create_bucket(server), [("first", BLOB)])
+    assert "synced" not in (folder.parent / "mount.log").read_text()
+    assert any("WARN" in line and FUSE in line for line in whole_log(server).splitlines())
 
 
 # The call that the pass-through refuses, its error, and the name in Cairn's message.

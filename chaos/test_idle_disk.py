@@ -89,7 +89,7 @@ def wait_for_silence(device, server, syncs):
             # The kernel may keep its own part of these changes for minutes (`vm.dirty_expire_centisecs`).
             run(["sync", "--file-system", device.path])
             counted, quiet_since = accesses(device, syncs), time.monotonic()
-    assert int(re.search(r"idle and last checked (\d+) min ago", status)[1]) >= 9
+    assert int(re.search(r"attention \(disk 1 is idle and last checked (\d+) min ago\)", status)[1]) >= 9
 
 
 def test_a_polled_server_leaves_its_disk_alone_for_ten_minutes_and_then_serves_at_once(device, own_server):

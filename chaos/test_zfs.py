@@ -170,6 +170,7 @@ def test_the_datasets_of_a_pool_are_one_device_with_the_size_of_the_pool(pool, o
     wait_for_active_disks(server.start(), 3)
     assert len({disk["device"] for disk in server.admin.status()["disks"]}) == 1
     wait_until(lambda: "data directories are on one device" in server.daemon.log_path.read_text(), "the log says so")
+    assert "but 3 disks share one device" in status_text(server)
     empty = server.admin.status()["space"]["total_bytes"]
     put_all(server, create_bucket(server), [(f"large/{number}", 8 * MIB) for number in range(8)])
     wait_until(lambda: server.admin.status()["space"]["free_bytes"] < empty - 60 * MIB, "the pool counts the objects")

@@ -67,10 +67,15 @@ fn verbose_text(page: &StatusPage) -> String {
 
 fn write(page: &StatusPage, to: &mut String) -> fmt::Result {
     match page.problems.len() {
-        0 => writeln!(to, "nothing needs attention")?,
-        1 => writeln!(to, "1 problem needs attention")?,
-        count => writeln!(to, "{count} problems need attention")?,
+        0 => write!(to, "nothing needs attention")?,
+        1 => write!(to, "1 problem needs attention")?,
+        count => write!(to, "{count} problems need attention")?,
     }
+    // The verdict rests on an old state of such a disk. A younger state is not worth a remark.
+    for line in page.disks.iter().filter(|line| line.unchecked_seconds >= 60) {
+        write!(to, " (disk {} is {})", line.disk, idle(line.unchecked_seconds))?;
+    }
+    writeln!(to)?;
     summary(page, to)?;
     list("needs attention", &page.problems, to)?;
     list("notices", &page.notices, to)
@@ -85,11 +90,8 @@ fn summary(page: &StatusPage, to: &mut String) -> fmt::Result {
         None => writeln!(to, "usable space: unknown")?,
     }
     page.pools.iter().try_for_each(|line| pool(line, to))?;
-    // The verdict rests on an old state of such a disk. A younger state is not worth a line.
-    for line in page.disks.iter().filter(|line| line.unchecked_seconds >= 60) {
-        writeln!(to, "disk {}: {}", line.disk, idle(line.unchecked_seconds))?;
-    }
     may_fail::summary(page.may_fail.as_ref(), to)?;
+    shared_devices(page, to)?;
     page.backup.iter().try_for_each(|line| backup(line, to))?;
     if let Some(upgrade) = &page.upgrade {
         let state = if upgrade.can_roll_back {
@@ -101,6 +103,20 @@ fn summary(page: &StatusPage, to: &mut String) -> fmt::Result {
         writeln!(to, "fixes that need the new format wait until then: docs/reference/changed-answers.md lists them")?;
     }
     Ok(())
+}
+
+/// Qualifies the number of disks that may fail, which counts each directory as a disk.
+fn shared_devices(page: &StatusPage, to: &mut String) -> fmt::Result {
+    let disks: Vec<&DiskLine> = page.disks.iter().collect();
+    let mut shared = DiskLine::by_device(&page.nodes, &disks);
+    shared.retain(|disks| disks.len() > 1);
+    let sharing: usize = shared.iter().map(Vec::len).sum();
+    let devices = match shared.len() {
+        0 => return Ok(()),
+        1 => "one device".to_owned(),
+        count => format!("{count} devices"),
+    };
+    writeln!(to, "but {sharing} disks share {devices}: if a device fails, all its disks fail together")
 }
 
 fn list(title: &str, lines: &[ProblemLine], to: &mut String) -> fmt::Result {
@@ -270,6 +286,16 @@ mod tests {
             "garbage rows to collect: unknown",
         ];
         assert_eq!(verbose_text(&page).lines().skip(lines.len()).collect::<Vec<_>>(), details);
+    }
+
+    #[test]
+    fn the_verdict_gives_the_age_of_an_old_check() {
+        let verdict = |unchecked_seconds| {
+            let disks = vec![DiskLine { unchecked_seconds, ..disk(1, "active") }];
+            text(&StatusPage { disks, ..StatusPage::default() }).lines().next().unwrap().to_owned()
+        };
+        assert_eq!(verdict(59), "nothing needs attention");
+        assert_eq!(verdict(720), "nothing needs attention (disk 1 is idle and last checked 12 min ago)");
     }
 
     fn line(scope: &str, text: &str) -> Vec<ProblemLine> {

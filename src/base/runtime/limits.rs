@@ -20,6 +20,8 @@ pub const SLOW_WAIT_MIN: Duration = Duration::from_secs(1);
 pub const SLOW_WAITS_TOTAL: Duration = Duration::from_secs(5);
 /// Long waits are forgotten after this time without another one.
 pub const SLOW_WAITS_KEPT: Duration = Duration::from_secs(30);
+/// A disk that was left alone may be asleep. It has this long to spin up before it counts as slow, stalled or hanging.
+pub const SPIN_UP_MAX: Duration = Duration::from_secs(30);
 
 /// Threads of one disk for everything except writes and syncs. This many are enough to keep an SSD busy with reads
 /// while a sync runs. More threads would only cost memory.

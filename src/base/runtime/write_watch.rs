@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::clock::{Clock, Instant};
-use crate::limits::{SLOW_WAIT_MIN, SLOW_WAITS_KEPT, SLOW_WAITS_TOTAL};
+use crate::limits::{SLOW_WAIT_MIN, SLOW_WAITS_KEPT, SLOW_WAITS_TOTAL, SPIN_UP_MAX};
 
 /// Watches the durable writes of one device. Clones share their state.
 #[derive(Clone)]
@@ -25,6 +25,8 @@ struct State {
     waiting_since: Option<Instant>,
     /// The sum of the recent long waits, and the end of the last one.
     long_waits: Option<(Duration, Instant)>,
+    /// Set by [`WriteWatch::expect_spin_up`], until a write ends.
+    may_be_asleep: bool,
 }
 
 /// A write that is not durable yet. Dropping the value ends the write.
@@ -40,6 +42,11 @@ impl WriteWatch {
         state.pending += 1;
         state.waiting_since.get_or_insert_with(|| self.clock.now());
         PendingWrite(self.clone())
+    }
+
+    /// Notes that the device may be asleep. Its next wait counts as long only if it reaches [`SPIN_UP_MAX`].
+    pub fn expect_spin_up(&self) {
+        self.state.lock().may_be_asleep = true;
     }
 
     /// Returns the length of the current wait; zero if no write is pending.
@@ -58,19 +65,24 @@ impl State {
         self.waiting_since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since))
     }
 
+    fn current_long_wait(&self, now: Instant) -> Option<Duration> {
+        let shortest = if self.may_be_asleep { SPIN_UP_MAX } else { SLOW_WAIT_MIN };
+        Some(self.current_wait(now)).filter(|wait| *wait >= shortest)
+    }
+
     fn long_waits_total(&self, now: Instant) -> Duration {
         let earlier = self.long_waits.filter(|(_, ended)| now < *ended + SLOW_WAITS_KEPT).map(|(total, _)| total);
-        let current = Some(self.current_wait(now)).filter(|wait| *wait >= SLOW_WAIT_MIN);
-        earlier.into_iter().chain(current).sum()
+        earlier.into_iter().chain(self.current_long_wait(now)).sum()
     }
 }
 
 impl Drop for PendingWrite {
     fn drop(&mut self) {
         let (mut state, now) = (self.0.state.lock(), self.0.clock.now());
-        if state.current_wait(now) >= SLOW_WAIT_MIN {
+        if state.current_long_wait(now).is_some() {
             state.long_waits = Some((state.long_waits_total(now), now));
         }
+        state.may_be_asleep = false;
         state.pending -= 1;
         state.waiting_since = (state.pending > 0).then_some(now);
     }
@@ -93,6 +105,24 @@ mod tests {
             }
             context.clock.sleep(SLOW_WAITS_KEPT).await;
             assert!(!watch.is_slow());
+        });
+    }
+
+    #[test]
+    fn only_the_first_wait_of_a_sleeping_device_is_excused_and_only_for_a_spin_up() {
+        sim::run(1, |context| async move {
+            let watch = WriteWatch::new(context.clock.clone());
+            for waits in [&[(29, false), (5, true)][..], &[(30, true)]] {
+                context.clock.sleep(SLOW_WAITS_KEPT).await;
+                watch.expect_spin_up();
+                for (seconds, expected) in waits {
+                    let write = watch.begin();
+                    context.clock.sleep(Duration::from_secs(*seconds)).await;
+                    assert_eq!(watch.is_slow(), *expected);
+                    drop(write);
+                    assert_eq!(watch.is_slow(), *expected);
+                }
+            }
         });
     }
 

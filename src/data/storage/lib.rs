@@ -39,7 +39,7 @@ pub use directory::StorageDirectory;
 pub use error::StorageError;
 pub use handler::StorageHandler;
 pub use maintenance::Maintenance;
-pub use node::{MountedDisk, StorageNode};
+pub use node::{DiskHost, MountedDisk, StorageNode};
 pub use remote::RemoteStorage;
 pub use scrub::{LostFragment, LostFragments, Noted};
 pub use service::{

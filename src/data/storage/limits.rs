@@ -127,10 +127,6 @@ pub const READ_STALL_MAX: Duration = Duration::from_secs(30);
 /// The only disk of `cairn server` is probed for this long after its last use. Then it rests, so that it can sleep.
 pub(crate) const PROBED_AFTER_USE: Duration = Duration::from_secs(30);
 
-/// A disk that has rested does not count as hanging for this long, because it may have to spin up. The value is that of
-/// [`READ_STALL_MAX`], after which any disk counts as failed.
-pub(crate) const SPIN_UP_MAX: Duration = READ_STALL_MAX;
-
 /// A disk counts as stalled when writes have waited for this long and none has ended. The value equals `LATE_WAIT_MAX`
 /// in `cairn-objects`: once a blob is durable, a gateway lets the remaining fragment writes continue for that long.
 pub const WRITE_STALL_MAX: Duration = Duration::from_secs(5);

@@ -53,11 +53,18 @@ pub struct StorageNode {
     /// Number of disks that were added so far.
     openings: AtomicU64,
     /// Set by [`StorageNode::let_only_disk_rest`].
-    other_uses: OnceLock<UseMark>,
+    host: OnceLock<Box<dyn DiskHost>>,
 }
 
-/// Returns a number that changes with each use of a device.
-type UseMark = Box<dyn Fn() -> u64 + Send + Sync>;
+/// The rest of a process whose only disk may sleep.
+pub trait DiskHost: Send + Sync {
+    /// Returns whether the process has exactly one data directory. A directory whose disk is missing counts too.
+    fn has_one_directory(&self) -> bool;
+    /// Returns a number that changes whenever another part of the process writes to the device.
+    fn use_mark(&self) -> u64;
+    /// Tells those parts that their next write may have to wait for the disk to spin up.
+    fn expect_spin_up(&self);
+}
 
 struct Mounted {
     store: Arc<FragmentStore>,
@@ -160,15 +167,14 @@ impl StorageNode {
     pub fn new(clock: Clock, disks: Vec<MountedDisk>, room_bytes: u64) -> Self {
         // Count from the time of the start, so that the next process uses other numbers.
         let openings = AtomicU64::new(clock.wall().0);
-        let node = Self { clock, room_bytes, disks: RwLock::default(), openings, other_uses: OnceLock::new() };
+        let node = Self { clock, room_bytes, disks: RwLock::default(), openings, host: OnceLock::new() };
         disks.into_iter().for_each(|disk| node.add(disk));
         node
     }
 
-    /// Stops probing this node's disk while it is the only one and unused, so that it can sleep. `other_uses` returns a
-    /// number that changes whenever another part of the process writes to the device.
-    pub fn let_only_disk_rest(&self, other_uses: impl Fn() -> u64 + Send + Sync + 'static) {
-        self.other_uses.get_or_init(|| Box::new(other_uses));
+    /// Stops probing this node's disk while it is the only one and unused, so that it can sleep.
+    pub fn let_only_disk_rest(&self, host: Box<dyn DiskHost>) {
+        self.host.get_or_init(|| host);
     }
 
     /// Starts serving an additional disk.
@@ -217,10 +223,13 @@ impl StorageNode {
 
     /// Returns the age of the device's last answer, if the disk rests instead of being probed.
     fn rest(&self, disk: &Mounted) -> Option<Duration> {
-        let other_uses = self.other_uses.get().filter(|_| self.disks.read().len() == 1)?;
+        let host = self.host.get().filter(|host| host.has_one_directory())?;
         let own_uses = disk.store.appends().begun + disk.reads.load(Ordering::Relaxed);
-        let use_mark = other_uses().wrapping_add(own_uses);
-        disk.probe.lock().rest(use_mark, self.clock.now())
+        let use_mark = host.use_mark().wrapping_add(own_uses);
+        let age = disk.probe.lock().rest(use_mark, self.clock.now())?;
+        disk.puts.expect_spin_up();
+        host.expect_spin_up();
+        Some(age)
     }
 
     async fn status_of(&self, id: DiskId, disk: &Mounted) -> DiskStatus {
@@ -232,7 +241,7 @@ impl StorageNode {
         let missing_bytes = disk.store.missing_bytes(space.free_bytes);
         disk.log_when_full(id, missing_bytes);
         let waited = disk.stall.lock().note(disk.store.appends(), self.clock.now());
-        let is_stalled = waited >= WRITE_STALL_MAX;
+        let is_stalled = waited >= WRITE_STALL_MAX && !disk.probe.lock().may_spin_up(self.clock.now());
         DiskStatus {
             disk: id,
             is_readable: device != DeviceState::Unreadable,

@@ -15,10 +15,11 @@ use std::time::Duration;
 use cairn_fragments::{Appends, DiskIdentity};
 use cairn_runtime::Instant;
 use cairn_runtime::disk::{Disk, File, ReadMode};
+use cairn_runtime::limits::SPIN_UP_MAX;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 
-use crate::limits::{DEVICE_SILENCE_MAX, PROBED_AFTER_USE, READ_ERRORS_MAX, READ_STALL_MAX, SPIN_UP_MAX};
+use crate::limits::{DEVICE_SILENCE_MAX, PROBED_AFTER_USE, READ_ERRORS_MAX, READ_STALL_MAX};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DeviceState {
@@ -86,6 +87,11 @@ impl DeviceProbe {
         Some(now.saturating_duration_since(answered))
     }
 
+    /// Returns whether the device has rested so recently that it may still be spinning up.
+    pub(crate) fn may_spin_up(&self, now: Instant) -> bool {
+        self.last_rest.is_some_and(|rested| now < rested + SPIN_UP_MAX)
+    }
+
     /// Records that the device has finished some other read or write.
     pub(crate) fn note_progress(&mut self, now: Instant) {
         self.last_progress = Some(now);
@@ -104,10 +110,9 @@ impl DeviceProbe {
         let waiting_since = self.reading.as_ref().map_or(now, |(began, _)| *began);
         let silent_since = self.last_progress.map_or(waiting_since, |progress| progress.max(waiting_since));
         let keeps_failing = self.errors_since.is_some_and(|since| now >= since + READ_ERRORS_MAX);
-        let may_spin_up = self.last_rest.is_some_and(|rested| now < rested + SPIN_UP_MAX);
         if keeps_failing || now >= waiting_since + READ_STALL_MAX {
             DeviceState::Unreadable
-        } else if now >= silent_since + DEVICE_SILENCE_MAX && !may_spin_up {
+        } else if now >= silent_since + DEVICE_SILENCE_MAX && !self.may_spin_up(now) {
             DeviceState::Hanging
         } else {
             DeviceState::Working

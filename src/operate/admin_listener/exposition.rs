@@ -90,6 +90,7 @@ fn add_disk(disk: &DiskLine, out: &mut Samples) {
     out.add("cairn_disk_live_bytes", &labels, disk.live_bytes);
     out.add("cairn_disk_missing_bytes", &labels, disk.missing_bytes);
     out.add("cairn_disk_fragments", &labels, disk.fragments);
+    out.add("cairn_disk_unchecked_seconds", &labels, disk.unchecked_seconds);
 }
 
 fn add_shard(shard: &ShardLine, out: &mut Samples) {

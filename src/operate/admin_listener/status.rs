@@ -1,5 +1,6 @@
 //! The status page of a cluster: the JSON document that `cairn admin status` fetches and prints.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -211,6 +212,21 @@ pub struct DiskLine {
     /// this many seconds old.
     #[serde(default)]
     pub unchecked_seconds: u64,
+}
+
+impl DiskLine {
+    /// Groups disks by their device. A disk whose device is unknown is alone in its group.
+    pub fn by_device<'a>(nodes: &[NodeLine], disks: &[&'a Self]) -> Vec<Vec<&'a Self>> {
+        // The name of a device is unique only within one machine.
+        let hosts: BTreeMap<u64, Option<&str>> =
+            nodes.iter().map(|line| (line.node, line.address.rsplit_once(':').map(|(host, _)| host))).collect();
+        let mut devices: BTreeMap<_, Vec<&Self>> = BTreeMap::new();
+        for line in disks {
+            let unnamed = line.device.is_empty().then_some(line.disk);
+            devices.entry((hosts.get(&line.node), line.device.as_str(), unnamed)).or_default().push(line);
+        }
+        devices.into_values().collect()
+    }
 }
 
 #[derive(Serialize, Deserialize, Debug)]

@@ -11,7 +11,7 @@
 //! return. Lost members are replaced in the background, while the server already answers S3 requests.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -28,6 +28,7 @@ use cairn_metadata::{MetadataClient, MetadataCopies, MetadataNode};
 use cairn_model::ClusterKey;
 use cairn_repair::{Healer, HealerSettings, grow_map};
 use cairn_runtime::{Context, Instant, OnExit, boxed, files};
+use cairn_storage::DiskHost;
 
 use super::cluster_key::KeyPlace;
 use super::directory_use::{Content, ExaminedDirectory};
@@ -206,13 +207,32 @@ async fn serve(process: Process, config: ServerConfig, parts: OpenedCluster) -> 
 }
 
 /// Makes the readiness depend on the metadata members, and lets their writes count as uses of the disk.
-fn follow_members(process: &Process, disks: &LocalDisks) {
+fn follow_members(process: &Process, disks: &Arc<LocalDisks>) {
     let running = process.metadata.clone();
     process.readiness.wait_for(move || running.obstacle());
-    let running = process.metadata.clone();
-    disks
-        .storage()
-        .let_only_disk_rest(move || running.all().iter().map(MetadataNode::log_mark).fold(0, u64::wrapping_add));
+    let host = ServerParts { members: process.metadata.clone(), disks: Arc::downgrade(disks) };
+    disks.storage().let_only_disk_rest(Box::new(host));
+}
+
+/// The parts of the server that decide whether its disk may sleep.
+struct ServerParts {
+    members: RunningMembers,
+    /// Weak, because the disks own the storage node, which owns this value.
+    disks: Weak<LocalDisks>,
+}
+
+impl DiskHost for ServerParts {
+    fn has_one_directory(&self) -> bool {
+        self.disks.upgrade().is_some_and(|disks| disks.directories().len() == 1)
+    }
+
+    fn use_mark(&self) -> u64 {
+        self.members.all().iter().map(MetadataNode::log_mark).fold(0, u64::wrapping_add)
+    }
+
+    fn expect_spin_up(&self) {
+        self.members.all().iter().for_each(MetadataNode::expect_spin_up);
+    }
 }
 
 fn deadline(context: &Context) -> Instant {

@@ -23,6 +23,7 @@ use cairn_metadata::limits::VOTERS_DEFAULT;
 use cairn_metadata::{
     HealthBoard, IdentityRecord, MetadataClient, MetadataCopies, MetadataNode, NodeStatus, ShardStatus, add_member,
 };
+use cairn_runtime::disk::names_full;
 use cairn_runtime::select::{Either, select};
 use cairn_runtime::{Instant, OnExit, TaskHandle, files, kv};
 use cairn_types::{ClusterId, NodeId, ShardId};
@@ -263,6 +264,13 @@ impl Members {
     fn note_majority(&self, paths: &[PathBuf], patience: Duration) {
         let message = self.advice(paths).map(|advice| {
             let troubles: String = paths.iter().filter_map(|path| self.trouble(path)).collect();
+            // A full disk has lost nothing, so advise no command that would give up its member.
+            if paths.iter().any(|path| self.is_full(path)) {
+                return format!(
+                    "{troubles}Free some space, or destroy the snapshots that hold it, and mount any missing disk: \
+                     the server then goes on by itself"
+                );
+            }
             format!("{troubles}Mount the missing disks: the server then goes on by itself. {advice}")
         });
         let now = self.opener.context.clock.now();
@@ -287,12 +295,18 @@ impl Members {
         server_advice(&places, self.opener.data_shards)
     }
 
+    /// Returns whether the member in a directory cannot be opened for lack of space.
+    fn is_full(&self, path: &Path) -> bool {
+        matches!(self.found.lock().get(path), Some(Found::Failure { reason, .. }) if names_full(reason))
+    }
+
     /// Describes the problem of a directory for the log, for example "/srv/disk1 is empty. ".
     fn trouble(&self, path: &Path) -> Option<String> {
         let quarantine = self.running.get(path).and_then(|member| member.node.quarantine());
         let trouble = match self.found.lock().get(path) {
             None => "does not answer".to_owned(),
             Some(Found::NoDisk) => "is empty".to_owned(),
+            Some(Found::Failure { reason, .. }) if names_full(reason) => "is full".to_owned(),
             Some(Found::Failure { reason, .. }) => {
                 format!("cannot be used: {reason}. It may have the newest changes, so keep a copy of it")
             }

@@ -106,7 +106,16 @@ pub fn is_shortage(error: &io::Error) -> bool {
 
 /// Like [`is_shortage`], for an error of which only the text is left. RocksDB and openraft pass on only texts.
 pub fn names_shortage(message: &str) -> bool {
-    [Errno::NOSPC, Errno::DQUOT, Errno::MFILE, Errno::NFILE].into_iter().any(|errno| {
+    names_full(message) || names_any(message, [Errno::MFILE, Errno::NFILE])
+}
+
+/// Like [`is_full`], for an error of which only the text is left.
+pub fn names_full(message: &str) -> bool {
+    names_any(message, [Errno::NOSPC, Errno::DQUOT])
+}
+
+fn names_any(message: &str, errors: [Errno; 2]) -> bool {
+    errors.into_iter().any(|errno| {
         // The wording depends on the C library. Rust appends " (os error 24)", and RocksDB does not.
         let text = errno.to_string();
         message.contains(text.split_once(" (").map_or(text.as_str(), |(wording, _)| wording))

@@ -191,6 +191,11 @@ impl MetadataNode {
         self.0.log_mark()
     }
 
+    /// Notes that the node's disk may be asleep, so that the wait for its spin-up does not count as slow.
+    pub fn expect_spin_up(&self) {
+        self.0.log.writes().expect_spin_up();
+    }
+
     /// Notes whether this process has an unused directory in which it can start another metadata node. A `cairn server`
     /// can have such a directory. The healer's summary counts it as a free node.
     pub fn set_has_free_directory(&self, has_one: bool) {

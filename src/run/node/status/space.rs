@@ -1,7 +1,5 @@
 //! Estimates how many bytes of objects fit into the default pool.
 
-use std::collections::BTreeMap;
-
 use cairn_admin_listener::{DiskLine, NodeLine, UsableSpace};
 use cairn_placement::PlacementTable;
 use cairn_types::{DiskId, Geometry};
@@ -35,15 +33,8 @@ pub(crate) fn size_of_device(disks: &[&DiskLine]) -> u64 {
 
 /// Returns each disk's share of a figure of its device.
 pub(crate) fn shares(nodes: &[NodeLine], disks: &[&DiskLine], bytes: fn(&[&DiskLine]) -> u64) -> Vec<u64> {
-    // The name of a device is unique only within one machine.
-    let hosts: BTreeMap<u64, Option<&str>> =
-        nodes.iter().map(|line| (line.node, line.address.rsplit_once(':').map(|(host, _)| host))).collect();
-    let mut devices: BTreeMap<_, Vec<&DiskLine>> = BTreeMap::new();
-    for line in disks {
-        let unnamed = line.device.is_empty().then_some(line.disk);
-        devices.entry((hosts.get(&line.node), line.device.as_str(), unnamed)).or_default().push(line);
-    }
-    devices.values().flat_map(|lines| std::iter::repeat_n(bytes(lines) / lines.len() as u64, lines.len())).collect()
+    let devices = DiskLine::by_device(nodes, disks);
+    devices.iter().flat_map(|lines| std::iter::repeat_n(bytes(lines) / lines.len() as u64, lines.len())).collect()
 }
 
 /// Returns the bytes of objects that fit on disks of these sizes. A disk holds at most one fragment of a blob, so a

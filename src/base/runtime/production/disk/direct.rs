@@ -3,6 +3,7 @@
 use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::Path;
+use std::sync::Once;
 
 use bytes::Bytes;
 use rustix::fs::{Mode, OFlags};
@@ -15,6 +16,8 @@ use crate::files::is_unsupported;
 use crate::limits::IO_SLICES_MAX;
 
 const FUSE_MAGIC_NUMBER: u32 = 0x6573_5546;
+const ZFS_MAGIC_NUMBER: u32 = 0x2FC1_2FC1;
+const OVERLAYFS_MAGIC_NUMBER: u32 = 0x794C_7630;
 
 /// Returns whether the file system of `probe` supports direct I/O; tmpfs and some overlay file systems do not. Tests
 /// this by creating the file `probe`. If the device is full, tries to open the file `existing` for direct I/O instead.
@@ -33,11 +36,14 @@ pub(super) fn is_supported(probe: &Path, existing: &Path) -> io::Result<bool> {
         Err(error) => return Err(error.into()),
     }
     let result = match result {
-        // OpenZFS 2.3 opens any file for direct I/O, but refuses a write that is not aligned to a page of memory. So
-        // with large pages only a write can tell, and a wrong guess would fence the disk.
-        Err(Errno::NOSPC | Errno::DQUOT) if rustix::param::page_size() > SECTOR_BYTES as usize => return Ok(false),
         Err(Errno::NOSPC | Errno::DQUOT) => {
-            rustix::fs::open(existing, OFlags::RDWR | OFlags::DIRECT | OFlags::CLOEXEC, Mode::empty()).map(drop)
+            match rustix::fs::open(existing, OFlags::RDWR | OFlags::DIRECT | OFlags::CLOEXEC, Mode::empty()) {
+                Ok(file) if only_a_write_can_tell(magic_number(&file), rustix::param::page_size()) => {
+                    warn_untested(existing);
+                    return Ok(false);
+                }
+                opened => opened.map(drop),
+            }
         }
         result => result.map(drop),
     };
@@ -46,6 +52,24 @@ pub(super) fn is_supported(probe: &Path, existing: &Path) -> io::Result<bool> {
         Err(errno) if is_unsupported(errno) => Ok(false),
         Err(error) => Err(error.into()),
     }
+}
+
+/// OpenZFS 2.3 opens any file for direct I/O, but refuses a write that is not aligned to a page of memory, and a wrong
+/// guess would fence the disk. An overlay may lie on ZFS.
+fn only_a_write_can_tell(magic: u32, page_bytes: usize) -> bool {
+    matches!(magic, ZFS_MAGIC_NUMBER | OVERLAYFS_MAGIC_NUMBER) && page_bytes > SECTOR_BYTES as usize
+}
+
+/// Warns once in a process, because a full directory is opened again and again.
+fn warn_untested(file: &Path) {
+    static WARNED: Once = Once::new();
+    WARNED.call_once(|| {
+        tracing::warn!(
+            path = %file.display(),
+            "the device is too full for a test of direct I/O, so Cairn uses the page cache there: free some space, \
+             and restart the process"
+        );
+    });
 }
 
 fn is_aligned(piece: &Bytes) -> bool {
@@ -115,6 +139,10 @@ pub(super) fn write_all(file: &OwnedFd, mut offset: u64, pieces: &[Bytes], is_sy
 /// Returns whether a write with `RWF_DSYNC` can succeed without being durable. If a FUSE file system bypasses the page
 /// cache (`direct_io`, or virtiofs without a cache), Linux sends it no sync, but only a flag that few of them read.
 pub(super) fn may_ignore_dsync(file: impl AsFd) -> bool {
+    is_on_fuse(file)
+}
+
+pub(super) fn is_on_fuse(file: impl AsFd) -> bool {
     magic_number(file) == FUSE_MAGIC_NUMBER
 }
 
@@ -152,4 +180,16 @@ pub(super) fn read_full(file: impl AsFd, buffer: &mut [u8], offset: u64) -> io::
         }
     }
     Ok(filled)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ZFS_MAGIC_NUMBER, only_a_write_can_tell};
+
+    #[test]
+    fn a_full_ext4_keeps_direct_io_with_large_pages_but_a_full_zfs_does_not() {
+        assert!(!only_a_write_can_tell(0xEF53, 65_536));
+        assert!(!only_a_write_can_tell(ZFS_MAGIC_NUMBER, 4_096));
+        assert!(only_a_write_can_tell(ZFS_MAGIC_NUMBER, 16_384));
+    }
 }

@@ -48,6 +48,8 @@ enum Remark {
     /// A file that was made with mode 600 has this mode.
     OpenMode(u32),
     Network(String),
+    /// If a FUSE program answers a sync with `ENOSYS`, Linux reports success. So no probe can notice the lack.
+    Fuse,
 }
 
 /// A call that has failed, for any reason.
@@ -66,6 +68,7 @@ pub(in crate::production) fn probe(folder: &Path, id: Option<FileId>) -> Arc<Fin
     let (missing, mut remarks) = try_calls(folder);
     let network = network_of(folder);
     remarks.extend(network.clone().map(Remark::Network));
+    remarks.extend(File::open(folder).is_ok_and(direct::is_on_fuse).then_some(Remark::Fuse));
 
     let mut all = PROBED.lock();
     let probed = all.entry(path.clone()).or_default();
@@ -202,6 +205,11 @@ impl Remark {
                 "this file system gives files the mode {mode:o} instead of 600: other users of this machine may be \
                  able to read the objects and secret keys here. Mount it for Cairn's user alone, for example with \
                  the options uid and umask=077"
+            ),
+            Self::Fuse => tracing::warn!(
+                %path,
+                "this is a FUSE file system, whose syncs Cairn cannot check: if its program ignores them, a power cut \
+                 loses acknowledged objects. See docs/deploy/file-systems.md"
             ),
             Self::Network(kind) => tracing::warn!(
                 %path,
