@@ -63,7 +63,7 @@ impl IdleServer {
     }
 
     async fn status(&self) -> StatusPage {
-        self.cluster.admin(&ShowStatus).await.unwrap()
+        self.cluster.admin(&ShowStatus).await.expect("the server answers")
     }
 
     async fn disk(&self) -> DiskLine {
@@ -80,7 +80,7 @@ impl IdleServer {
         for _ in 0..minutes {
             let before = steps();
             sleep(60).await;
-            self.cluster.machine(0).check_health("/health/ready").await.unwrap();
+            self.cluster.machine(0).check_health("/health/ready").await.expect("the server is ready");
             if steps() != before {
                 busy.push(self.minute());
             }
@@ -89,7 +89,8 @@ impl IdleServer {
     }
 
     async fn versions(&self) -> usize {
-        let listing = self.s3.send(0, S3Request::bucket(Method::GET, BUCKET).query("versions=")).await.unwrap();
+        let request = S3Request::bucket(Method::GET, BUCKET).query("versions=");
+        let listing = self.s3.send(0, request).await.expect("the server answers");
         String::from_utf8_lossy(&listing.body).matches("<Version>").count()
     }
 }

@@ -45,7 +45,7 @@ impl Handover {
                 return Ok(());
             }
             change_owner(entry, owner)?;
-            self.0.entry(id_of(&before)).or_insert(Owner { uid: before.uid(), gid: before.gid() });
+            self.0.entry(id_of(&before)).or_insert_with(|| Owner { uid: before.uid(), gid: before.gid() });
             let is_given = entry.metadata()?.uid() == owner.uid;
             if is_given { Ok(()) } else { Err(io::Error::other("the file system ignores it")) }
         };

@@ -176,7 +176,9 @@ fn try_using(directory: &File, path: &Path) -> io::Result<Option<io::Error>> {
     let file = path.join(TEST_FILE);
     let _ = fs::remove_file(&file);
     OpenOptions::new().write(true).create_new(true).mode(0o600).open(&file)?;
-    reopen(&file).and(fs::remove_file(&file))?;
+    let reopened = reopen(&file);
+    let removed = fs::remove_file(&file);
+    reopened.and(removed)?;
     let mut try_entry = |entry: &File, name: &Path| match entry.metadata()?.file_type() {
         kind if kind.is_file() && name == Path::new(CLUSTER_KEY_FILE) => File::open(path.join(name)).map(drop),
         kind if kind.is_file() => reopen(&path.join(name)),
@@ -188,7 +190,7 @@ fn try_using(directory: &File, path: &Path) -> io::Result<Option<io::Error>> {
     for name in OWN_NAMES {
         match visit_one(directory, name, &mut try_entry) {
             Err(error) if [FRAGMENTS, INDEX, METADATA, ROWS, CLUSTER_KEY_FILE].contains(name) => return Err(error),
-            tried => tolerated = tolerated.or(tried.err()),
+            tried => tolerated = tolerated.or_else(|| tried.err()),
         }
     }
     Ok(tolerated)
