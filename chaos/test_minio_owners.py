@@ -135,6 +135,7 @@ def test_no_start_as_root_takes_the_files_of_an_earlier_user(links, folder, deve
     with socket.create_server(("127.0.0.1", 0)) as taken:
         assert "Address already in use" in refusal(links, data, console=f"127.0.0.1:{taken.getsockname()[1]}")
     serve(links, data, DEVELOPER_UID, developer)
+    (data / "auto_backups/@eaDir").mkdir(parents=True)  # a folder of root, as Synology makes them
     serve(links, data, DEVELOPER_UID)
     assert data.stat().st_uid == 0
 
@@ -159,6 +160,13 @@ def test_a_copy_made_of_hard_links_keeps_its_owners(links, folder, data_of_root)
     run(["cp", "-al", data_of_root, folder / "copy"])
     before = owners(folder)
     assert "it has hard links or is mounted" in refusal(links, data_of_root)
+    assert owners(folder) == before
+
+
+def test_one_unreadable_file_refuses_the_start_before_the_owners_change(links, folder, data_of_root):
+    (folder / "elsewhere").hardlink_to(data_of_root / "claim")
+    before = owners(folder)
+    assert "claim cannot be read" in refusal(links, data_of_root)
     assert owners(folder) == before
 
 

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use cairn_config::ServerConfig;
-use cairn_directories::{CLUSTER_KEY_FILE, FRAGMENTS, INDEX, METADATA, OWN_NAMES, ROWS, TEST_FILE};
+use cairn_directories::{AUTO_BACKUPS, CLUSTER_KEY_FILE, FRAGMENTS, INDEX, METADATA, OWN_NAMES, ROWS, TEST_FILE};
 use nix::unistd::{getegid, geteuid, getgroups, setegid, seteuid, setgid, setgroups, setuid};
 use rustix::fs::{Access, AtFlags, CWD, MemfdFlags, Mode, accessat, memfd_create, mkdirat, openat, readlinkat};
 use rustix::io::Errno;
@@ -138,7 +138,7 @@ fn hand_over(
     // A user who has already served from a folder of root does not become its owner: other users may share it.
     let is_in_use = uid != CAIRN_ID
         && earlier_user(directory).is_some_and(|earlier| earlier.uid() == uid)
-        && matches!(acting_as(owner, || try_using(directory, path))?, Ok(None));
+        && !acting_as(owner, || try_using(directory, path))?.is_err_and(|error| is_denial(&error));
     let is_needed = directory.metadata()?.uid() == 0 && !is_in_use;
     let given = if is_needed { handover.give(directory, owner) } else { Ok(()) };
     let Err(refusal) = given else {
@@ -155,9 +155,10 @@ fn hand_over(
     };
     let refusal = format!("cannot make {shown} belong to uid {uid} (chown: {refusal})");
     let outcome = match acting_as(owner, || try_using(directory, path))? {
-        Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => bail!(
+        Err(error) if is_denial(&error) => bail!(
             "{refusal}, and that user cannot write there ({error}). Let uid {uid} write to the folder and its files, \
-             in the settings of the share or in the options of the mount (such as `uid={uid}`). Or: {ADVICE}"
+             in the settings of the share or in the options of the mount (such as `uid={uid}`), or with \
+             `chown -R {uid}`. Or: {ADVICE}"
         ),
         // The server copes with a full or failing device, and reports it.
         Err(error) => format!("{refusal}, and a test write as that user has failed: {error}"),
@@ -168,8 +169,12 @@ fn hand_over(
     Ok(())
 }
 
+fn is_denial(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)
+}
+
 /// Fails unless this user can create a file in the directory and open it again, can write the stored data, and can read
-/// the cluster key. Returns the error of any other file of Cairn that is not writable, such as a protected backup.
+/// the files of a start. Returns the error of any other file of Cairn that is not writable, such as a protected backup.
 /// Only an attempt can tell: on a share, the owners and modes that `stat` shows need not be the ones that count.
 fn try_using(directory: &File, path: &Path) -> io::Result<Option<io::Error>> {
     let reopen = |file: &Path| OpenOptions::new().read(true).write(true).open(file).map(drop);
@@ -190,6 +195,9 @@ fn try_using(directory: &File, path: &Path) -> io::Result<Option<io::Error>> {
     for name in OWN_NAMES {
         match visit_one(directory, name, &mut try_entry) {
             Err(error) if [FRAGMENTS, INDEX, METADATA, ROWS, CLUSTER_KEY_FILE].contains(name) => return Err(error),
+            Err(_) if *name != AUTO_BACKUPS && File::open(path.join(name)).is_err_and(|error| is_denial(&error)) => {
+                return Err(io::Error::new(ErrorKind::PermissionDenied, format!("{name} cannot be read")));
+            }
             tried => tolerated = tolerated.or_else(|| tried.err()),
         }
     }
