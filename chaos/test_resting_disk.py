@@ -63,6 +63,19 @@ def test_a_spin_up_is_no_problem_but_a_second_long_wait_is(device, own_server):
     assert "disk_slow" in {problem["kind"] for problem in problems_during_a_pause("awake")}
 
 
+def test_a_disk_with_a_hanging_write_never_rests(device, own_server):
+    own_server.disk_count, own_server.data = 1, device.path
+    server = own_server.start()
+    bucket = create_bucket(server)
+    put_all(server, bucket, [("first", MIB)])
+    assert not rests(server)
+    with ThreadPoolExecutor() as pool, device.frozen():
+        pool.submit(put_all, server, bucket, [("hanging", MIB)])
+        end = time.monotonic() + REST_SECONDS
+        while time.monotonic() < end:
+            assert not rests(server)
+
+
 def test_the_last_of_two_disks_never_rests(own_server):
     own_server.disk_count = 2
     server = own_server.start()

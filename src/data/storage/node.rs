@@ -224,7 +224,9 @@ impl StorageNode {
     /// Returns the age of the device's last answer, if the disk rests instead of being probed.
     fn rest(&self, disk: &Mounted) -> Option<Duration> {
         let host = self.host.get().filter(|host| host.has_one_directory())?;
-        let own_uses = disk.store.appends().begun + disk.reads.load(Ordering::Relaxed);
+        // A disk that still owes an answer is not idle.
+        let appends = Some(disk.store.appends()).filter(|appends| appends.ended >= appends.begun)?;
+        let own_uses = appends.begun + disk.reads.load(Ordering::Relaxed);
         let use_mark = host.use_mark().wrapping_add(own_uses);
         let age = disk.probe.lock().rest(use_mark, self.clock.now())?;
         disk.puts.expect_spin_up();
