@@ -29,12 +29,17 @@ impl Memory {
         Self(capacity.map(|capacity| Bounded { budget: ByteBudget::new(capacity).shown_as("console_bytes"), capacity }))
     }
 
-    /// Makes `reservation` hold at least `bytes`. A call that needs more than there is takes all, and so runs alone.
+    /// Makes `reservation` hold at least `bytes`.
     ///
     /// # Errors
-    /// `SlowDown` if other calls have the memory.
+    /// `SlowDown` if other calls have the memory, and `InvalidRequest` if the call needs more than there is.
     pub(crate) fn raise(&self, reservation: &mut Reservation, bytes: usize) -> Result<(), S3Error> {
         let Some(Bounded { budget, capacity }) = &self.0 else { return Ok(()) };
+        if bytes as u64 > *capacity {
+            let message = "The server has too little memory for so many objects at once. Choose fewer objects, or \
+                           raise the setting `memory`.";
+            return Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message));
+        }
         let wanted = (bytes as u64).next_multiple_of(RESERVATION_STEP_BYTES).min(*capacity);
         if wanted > reservation.bytes {
             reservation.permits.push(budget.try_take(wanted - reservation.bytes).ok_or_else(used_up)?);
@@ -69,12 +74,13 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_outgrows_the_memory_runs_alone() {
+    fn a_call_that_outgrows_the_memory_is_refused() {
         let memory = Memory::new(Some((32 << 20) + 1));
         let mut large = Reservation::default();
-        for bytes in [1, 30 * MIB + 1, 40 * MIB, 47 * MIB] {
+        for bytes in [1, 30 * MIB + 1, 32 * MIB + 1] {
             memory.raise(&mut large, bytes).unwrap();
         }
+        assert_eq!(memory.raise(&mut large, 33 * MIB).unwrap_err().code, S3ErrorCode::InvalidRequest);
         assert!(memory.raise(&mut Reservation::default(), 1).is_err());
         assert!(Memory::new(None).raise(&mut Reservation::default(), usize::MAX).is_ok());
     }
