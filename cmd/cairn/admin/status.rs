@@ -107,7 +107,9 @@ fn summary(page: &StatusPage, to: &mut String) -> fmt::Result {
 
 /// Qualifies the number of disks that may fail, which counts each directory as a disk.
 fn shared_devices(page: &StatusPage, to: &mut String) -> fmt::Result {
-    let disks: Vec<&DiskLine> = page.disks.iter().collect();
+    // Another device may have got the number of a disk that is gone.
+    let is_present = |line: &&DiskLine| !["missing", "down"].contains(&line.state.as_str());
+    let disks: Vec<&DiskLine> = page.disks.iter().filter(is_present).collect();
     let mut shared = DiskLine::by_device(&page.nodes, &disks);
     shared.retain(|disks| disks.len() > 1);
     let sharing: usize = shared.iter().map(Vec::len).sum();
