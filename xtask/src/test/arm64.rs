@@ -51,7 +51,8 @@ pub(super) fn golden_vectors(places: &Places) -> Result<Vec<(String, Command)>> 
     let cargo_test = |toolchain: &Toolchain, selection: &str| -> Result<Command> {
         let mut cargo = compile::cargo(places, Arm64, toolchain)?;
         cargo.args(["test", "--locked", "--no-fail-fast", "--lib", "--target", Arm64.rust_target()]);
-        cargo.args(selection.split(' '));
+        // The usual numbers of random cases would take minutes for each processor.
+        cargo.args(selection.split(' ')).env("PROPTEST_CASES", "8");
         Ok(cargo)
     };
     let usual = Toolchain::ensure(places, Arm64)?;
