@@ -219,7 +219,9 @@ mod tests {
     use cairn_admin_listener::{GroupCounts, UsableSpace};
     use cairn_types::GIB;
 
-    use super::{DiskLine, MemberLine, NodeLine, ProblemLine, ShardLine, StatusPage, check, text, verbose_text};
+    use super::{
+        DiskLine, MemberLine, NodeLine, ProblemLine, ShardLine, StatusPage, check, shared_devices, text, verbose_text,
+    };
 
     fn disk(disk: u64, state: &str) -> DiskLine {
         DiskLine {
@@ -288,6 +290,20 @@ mod tests {
             "garbage rows to collect: unknown",
         ];
         assert_eq!(verbose_text(&page).lines().skip(lines.len()).collect::<Vec<_>>(), details);
+    }
+
+    #[test]
+    fn only_present_disks_count_as_sharing_a_device() {
+        let page_with = |third_state| {
+            let on_sda = |number, state| DiskLine { device: "8:0".to_owned(), ..disk(number, state) };
+            let disks = vec![on_sda(1, "active"), on_sda(2, "active"), on_sda(3, third_state)];
+            let mut line = String::new();
+            shared_devices(&StatusPage { disks, ..StatusPage::default() }, &mut line).unwrap();
+            line
+        };
+        assert!(page_with("active").starts_with("but 3 disks share one device"));
+        assert!(page_with("missing").starts_with("but 2 disks share one device"));
+        assert!(page_with("down").starts_with("but 2 disks share one device"));
     }
 
     #[test]
