@@ -50,7 +50,8 @@ impl Runner {
 
     fn follow_orders(self) -> Self {
         let context = self.0.client.context().clone();
-        let (following, tasks) = (self.clone(), context.tasks.clone());
+        let following = self.clone();
+        let tasks = context.tasks.clone();
         let follow = async move {
             loop {
                 context.clock.sleep_about(ORDERS_PAUSE).await;

@@ -226,7 +226,8 @@ fn the_time_for_reading_shortens_the_pauses() {
         let clock = Context::current().clock;
         let began = clock.now();
         assert!(scrub.round(clock.wall()).await.is_ok());
-        let (took, planned) = (clock.now() - began, time_for(scrub.store.scrub_progress().bytes, 0, RATE));
+        let took = clock.now() - began;
+        let planned = time_for(scrub.store.scrub_progress().bytes, 0, RATE);
         assert!(took.abs_diff(planned) < Duration::from_secs(1), "{took:?} instead of {planned:?}");
     });
 }
