@@ -121,13 +121,17 @@ def test_the_ballast_lets_a_server_start_and_delete_after_another_dataset_has_fi
     assert_all_read(server, bucket, expected | put_when_possible(server, bucket, [("after", MIB)]))
 
 
-def test_a_pool_that_is_filled_under_a_running_server_fences_nothing(pool, own_server):
-    server = own_server
+def start_beside_two_datasets(pool, server):
     pool.dataset("other")
     pool.dataset("third")
     start_on(pool.dataset("data"), server)
     bucket = create_bucket(server)
-    expected = put_all(server, bucket, SMALL)
+    return bucket, put_all(server, bucket, SMALL)
+
+
+def test_a_pool_that_is_filled_under_a_running_server_fences_nothing(pool, own_server):
+    server = own_server
+    bucket, expected = start_beside_two_datasets(pool, server)
     pool.snapshot("data")
     pool.leave_free("other", 4 * MIB)
     pool.fill("third")
@@ -144,11 +148,7 @@ def test_a_pool_that_is_filled_under_a_running_server_fences_nothing(pool, own_s
 
 def test_a_start_on_a_pool_without_any_room_names_the_cause_and_harms_nothing(pool, own_server):
     server = own_server
-    pool.dataset("other")
-    pool.dataset("third")
-    start_on(pool.dataset("data"), server)
-    bucket = create_bucket(server)
-    expected = put_all(server, bucket, SMALL)
+    bucket, expected = start_beside_two_datasets(pool, server)
     server.kill()
     pool.snapshot("data")
     pool.leave_free("other", 4 * MIB)
