@@ -1,6 +1,7 @@
 """Runs `cairn admin` to create accounts, users and access keys in the tested store."""
 
 import json
+import os
 import random
 import tempfile
 from dataclasses import dataclass, field
@@ -112,7 +113,9 @@ class AdminCli:
             CAIRN_ADMIN_SECRET_KEY=self.keys.secret_key,
             **self.variables,
         )
-        return run([cairn_binary(), "admin", *arguments], environment=environment, seconds=60, check=False, **options)
+        # Under emulation each start costs a second, and these commands run by the thousand.
+        binary = os.environ.get("CAIRN_NATIVE_BIN") or cairn_binary()
+        return run([binary, "admin", *arguments], environment=environment, seconds=60, check=False, **options)
 
     def text(self, *arguments):
         """Returns the human-readable output of a command."""
