@@ -134,12 +134,12 @@ def test_downloads_from_a_tier_leave_a_tenth_of_the_disks_free(remote, bucket_na
         site, filler = Site(server, remote, wire, bucket_names()), device.path / "filler"
         site.add("--archive")
         site.move("cat")
+        # A running server would add its ballast while the device fills, and keep an older report of the free space.
+        server.stop()
         total, _, free = shutil.disk_usage(device.path)
         with filler.open("wb") as file:
             # The disk's own reserve takes 16 %.
             os.posix_fallocate(file.fileno(), 0, free - total * 17 // 100)
-        # After a start, no older report of the free space is left.
-        server.stop()
         server.start()
         if download == "recall":
             site.cli.text("class", "unset", COLD)
