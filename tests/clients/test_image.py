@@ -75,7 +75,8 @@ def test_the_commands_of_the_manual_start_a_server_whose_data_outlives_the_conta
     server.access_key, server.secret_key = (line.split("=")[1] for line in (tmp_path / "cairn.env").read_text().split())
     server.store()
     assert Visitor(f"http://{console}/").sign_in(server).s3("GET", {"bucket": "photos", "key": "cat"}).data == BODY
-    assert "at /data" in manual.run(SECTION, "podman exec", **shell)
+    assert "nothing needs attention" in manual.run(SECTION, "podman exec", **shell)
+    assert b"at /data" in podman("exec", "cairn", "cairn", "admin", "status", "--verbose").stdout
     assert len(bytes.fromhex((tmp_path / "cluster-key").read_text())) == 32
 
     podman("stop", "cairn")

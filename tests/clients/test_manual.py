@@ -188,7 +188,8 @@ class ThreeMachines:
         assert "the cluster has 6 disks" in operator.follow(CLUSTER, "cluster grow")
         self.start("gateway", 1)
         operator.run(STORE)
-        assert "storage-3" in operator.follow("The admin port", "--certificates")
+        status = operator.follow("The admin port", "--certificates", {"admin status": "admin status --verbose"})
+        assert "storage-3" in status
 
     def start(self, role, number):
         """Starts process `number` of a role. The example in the manual configures only the first process of
