@@ -113,19 +113,20 @@ def test_the_network_policy_opens_only_s3_to_strangers():
 
 
 @pytest.mark.parametrize("mode, role", [("cluster", "gateway"), ("server", "server")])
-def test_the_website_port_gets_its_own_service_and_routes(mode, role):
+@pytest.mark.parametrize("name, port", [("website", 9003), ("swift", 9004), ("oci", 9005)])
+def test_an_optional_port_gets_its_own_service_and_routes(mode, role, name, port):
     routes = {"ingress": {"hosts": ["*.web.test"]}, "httpRoute": {"parentRefs": [{"name": "public"}]}}
-    rendered = objects({"mode": mode, "website": {"enabled": True, "service": {"port": 80}, **routes}})
+    rendered = objects({"mode": mode, name: {"enabled": True, "service": {"port": 80}, **routes}})
     pod = pod_of(rendered, role)
     container = pod["spec"]["containers"][0]
-    assert {"name": "CAIRN_WEBSITE_LISTEN", "value": "0.0.0.0:9003"} in container["env"]
-    assert {"name": "website", "containerPort": 9003} in container["ports"]
-    service, ingress, route = (rendered[kind, "cairn-website"]["spec"] for kind in ("Service", "Ingress", "HTTPRoute"))
+    assert {"name": f"CAIRN_{name.upper()}_LISTEN", "value": f"0.0.0.0:{port}"} in container["env"]
+    assert {"name": name, "containerPort": port} in container["ports"]
+    service, ingress, route = (rendered[kind, f"cairn-{name}"]["spec"] for kind in ("Service", "Ingress", "HTTPRoute"))
     assert service["selector"].items() <= pod["metadata"]["labels"].items()
-    assert service["ports"] == [{"name": "website", "port": 80, "targetPort": "website"}]
-    assert ingress["rules"][0]["http"]["paths"][0]["backend"]["service"]["name"] == "cairn-website"
-    assert route["rules"][0]["backendRefs"] == [{"name": "cairn-website", "port": 80}]
-    assert open_ports(rendered, "other", {}) == {9000, 9003}
+    assert service["ports"] == [{"name": name, "port": 80, "targetPort": name}]
+    assert ingress["rules"][0]["http"]["paths"][0]["backend"]["service"]["name"] == f"cairn-{name}"
+    assert route["rules"][0]["backendRefs"] == [{"name": f"cairn-{name}", "port": 80}]
+    assert open_ports(rendered, "other", {}) == {9000, port}
 
 
 @pytest.mark.parametrize("mode, role", [("cluster", "gateway"), ("server", "server")])

@@ -138,6 +138,19 @@ website:
   ingress: {hosts: [], className: "", tlsSecret: "", annotations: {}}
   httpRoute: {parentRefs: [], hostnames: []}
 
+# The ports of Swift and of OCI's native API, behind the services RELEASE-swift and RELEASE-oci. They refuse plain HTTP:
+# set `service.tlsSecret` above, or one of the keys `trusted-proxies` and `insecure-dialects` of `config`.
+swift:
+  enabled: false
+  service: {type: ClusterIP, port: 9004, annotations: {}}
+  ingress: {hosts: [], className: "", tlsSecret: "", annotations: {}}
+  httpRoute: {parentRefs: [], hostnames: []}
+oci:
+  enabled: false
+  service: {type: ClusterIP, port: 9005, annotations: {}}
+  ingress: {hosts: [], className: "", tlsSecret: "", annotations: {}}
+  httpRoute: {parentRefs: [], hostnames: []}
+
 # Pods of the installation reach each other. The lists name other peers, in the form of a NetworkPolicy's `from`.
 networkPolicy:
   enabled: true
@@ -145,7 +158,9 @@ networkPolicy:
   # An empty list admits nobody, until the console has an Ingress, an HTTPRoute or a service of another type. It then
   # admits the same peers as `s3From`.
   consoleFrom: []
-  websiteFrom: []  # an empty list admits everybody
+  websiteFrom: []  # an empty list admits everybody, also in the next two
+  swiftFrom: []
+  ociFrom: []
   adminFrom:  # an empty list admits nobody
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 

@@ -14,8 +14,8 @@ console-listen: "{{ .Values.listenAddress }}:9001"
 {{- else }}
 console-listen: "off"
 {{- end }}
-{{- if (.Values.website).enabled }}
-website-listen: "{{ .Values.listenAddress }}:9003"
+{{- range $name, $port := include "cairn.optionalPorts" . | fromYaml }}
+{{ $name }}-listen: "{{ $.Values.listenAddress }}:{{ $port }}"
 {{- end }}
 cluster-key-file: /etc/cairn/key/cluster-key
 {{- if .Values.service.tlsSecret }}

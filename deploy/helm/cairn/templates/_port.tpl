@@ -58,3 +58,12 @@ spec:
 {{- $defaults := dict "enabled" true "service" $service "ingress" (dict "annotations" dict) "httpRoute" dict }}
 {{- mergeOverwrite $defaults (default dict .Values.console) | toYaml }}
 {{- end }}
+
+{{/* The enabled ports that are closed by default, by name. `helm upgrade --reuse-values` can lack their sections. */}}
+{{- define "cairn.optionalPorts" }}
+{{- range $name, $port := dict "website" 9003 "swift" 9004 "oci" 9005 }}
+{{- if (get $.Values $name | default dict).enabled }}
+{{ $name }}: {{ $port }}
+{{- end }}
+{{- end }}
+{{- end }}

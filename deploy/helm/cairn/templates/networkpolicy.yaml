@@ -23,9 +23,9 @@ spec:
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
     {{- end }}
-    {{- if (.Values.website).enabled }}
-    - ports: [{port: 9003}]
-      {{- with .Values.networkPolicy.websiteFrom }}
+    {{- range $name, $port := include "cairn.optionalPorts" . | fromYaml }}
+    - ports: [{port: {{ $port }}}]
+      {{- with get $.Values.networkPolicy (print $name "From") }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
     {{- end }}

@@ -97,8 +97,8 @@ spec:
             {{- if (include "cairn.console" . | fromYaml).enabled }}
             - {name: console, containerPort: 9001}
             {{- end }}
-            {{- if (.Values.website).enabled }}
-            - {name: website, containerPort: 9003}
+            {{- range $name, $port := include "cairn.optionalPorts" . | fromYaml }}
+            - {name: {{ $name }}, containerPort: {{ $port }}}
             {{- end }}
             {{- else if .isNode }}
             - {name: node, containerPort: 7000}
