@@ -7,6 +7,10 @@ use std::time::Duration;
 pub const CATALOG_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Maximum number of buckets in the cache; each takes about 500 bytes.
 pub const BUCKETS_KEPT_MAX: usize = 16_384;
+/// Accounts and bucket names in the cache of keys for temporary URLs. An entry takes at most about 1.5 KiB.
+pub const TEMP_URL_HOLDERS_KEPT_MAX: usize = 16_384;
+/// Attempts to change an account's metadata or keys while other processes change them too.
+pub const ACCOUNT_DOCUMENT_ATTEMPTS_MAX: u32 = 20;
 
 /// Domains that administrators may add. All are in one row, which each gateway reads again and again.
 pub const DOMAINS_MAX: usize = 1_000;
@@ -119,6 +123,17 @@ pub(crate) const KEY_USE_ATTEMPTS_MAX: u32 = 120;
 
 /// Longest session token. The head of a request has 8 KiB, and needs room for the rest.
 pub const TOKEN_BYTES_MAX: usize = 4_000;
+/// How long a Swift token lasts, as at Swift and Ceph.
+pub const SWIFT_TOKEN_LIFE: Duration = Duration::from_hours(24);
+/// How long after a rotation a Swift token under the earlier cluster key may expire. The extra hour allows for clocks
+/// and for gateways that switch late.
+pub(crate) const OLD_SWIFT_TOKEN_LIFE_MAX: Duration = Duration::from_hours(25);
+/// Longest text that is opened as a Swift token. The longest access key gives a token of about 360 characters.
+pub(crate) const SWIFT_TOKEN_BYTES_MAX: usize = 512;
+/// Sizes of an RSA public key. OCI demands the smaller one, and the larger one bounds the CPU time of a request.
+pub const PUBLIC_KEY_BITS: std::ops::RangeInclusive<u32> = 2_048..=4_096;
+/// Longest PEM file of a public key. The block of a key of 4,096 bits has 800 bytes.
+pub(crate) const PUBLIC_KEY_TEXT_BYTES_MAX: usize = 16 * 1_024;
 /// The claims in a session token that only MinIO's policies test. The rest of the token is for a session policy.
 pub const MINIO_CLAIMS_BYTES_MAX: usize = 800;
 /// Maximum number of opened tokens in the cache; each takes about 2 KiB. Opening one again asks nobody.

@@ -174,6 +174,9 @@ pub const EXCLUSION_FORMAT: FormatNumber = FormatNumber(3);
 /// From this format on, an operator can settle a migration's conflicts, and accept the findings of its report.
 pub const SETTLEMENT_FORMAT: FormatNumber = FormatNumber(3);
 
+/// From this format on, a version can be the manifest of a large object.
+pub const LARGE_OBJECTS_FORMAT: FormatNumber = FormatNumber(3);
+
 /// From this format on, lifecycle rules may have MinIO's forms, a tier may have a prefix, and an upload has the time of
 /// its last activity.
 pub const MINIO_LIFECYCLE_FORMAT: FormatNumber = FormatNumber(3);
@@ -183,6 +186,9 @@ pub const EVENT_DETAILS_FORMAT: FormatNumber = FormatNumber(3);
 
 /// From this format on, any access key can have a name and an expiry, and gateways record its uses in batches.
 pub const KEY_TERMS_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, an access key can be an RSA public key.
+pub const PUBLIC_KEYS_FORMAT: FormatNumber = FormatNumber(3);
 
 /// From this format on, a share counts its versions by storage class.
 pub const CLASS_COUNTS_FORMAT: FormatNumber = FormatNumber(3);
@@ -198,6 +204,15 @@ pub const PROCESS_SETTINGS_FORMAT: FormatNumber = FormatNumber(3);
 
 /// From this format on, the cluster stores prices, and counts internal traffic, retrievals and minimums for bills.
 pub const BILLING_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a bucket can have a wide name, such as `Photos_segments`.
+pub const WIDE_NAMES_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, a new bucket can name its compartment, and an account has a default compartment for Swift.
+pub const CHOSEN_COMPARTMENT_FORMAT: FormatNumber = FormatNumber(3);
+
+/// From this format on, buckets and accounts can have user metadata and keys for temporary URLs.
+pub const USER_METADATA_FORMAT: FormatNumber = FormatNumber(3);
 
 /// The format of the "stand-in", a test build that acts as the next release. This format adds one field, one row and
 /// one command.

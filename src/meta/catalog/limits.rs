@@ -67,6 +67,9 @@ pub const KEY_USES_PER_COMMAND_MAX: usize = 512;
 /// Maximum number of service accounts per user or account. One command renames a user with all keys.
 pub const SERVICE_ACCOUNTS_PER_USER_MAX: usize = 256;
 
+/// Maximum number of RSA public keys, active or not, per user or account (OCI's limit).
+pub const PUBLIC_KEYS_PER_USER_MAX: usize = 3;
+
 /// Maximum number of users, keys and documents in one `ChangeIdentities`. Each takes up to three writes.
 pub const IDENTITY_CHANGES_MAX: usize = 512;
 
@@ -355,3 +358,6 @@ pub const CLOCK_BEHIND_MS: u64 = 7 * 86_400_000;
 
 /// Versions that one `SettleKey` keeps or declines. Each costs one write.
 pub const SETTLED_VERSIONS_MAX: usize = 256;
+
+/// Longest content type that a listing shows, in bytes. Longer ones could make a page too large for one message.
+pub const LISTED_TYPE_BYTES_MAX: usize = 1_024;

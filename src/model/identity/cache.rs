@@ -1,6 +1,7 @@
 //! A cache of access keys, and of the sources of sessions, with their policies.
 
 mod sessions;
+mod stored_keys;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -18,6 +19,7 @@ use tokio::sync::Mutex;
 use self::sessions::KeptSession;
 use super::Identity;
 use super::lookup::{Finder, LookupError, Subject};
+use super::swift_token::SwiftTokenKey;
 use super::token::TokenKey;
 use super::uses::{UseRecorder, UsedService};
 use crate::MinioRules;
@@ -44,6 +46,7 @@ struct Shared {
     finder: Finder,
     accounts: Accounts,
     token_key: TokenKey,
+    swift_token_key: SwiftTokenKey,
     uses: Arc<UseRecorder>,
     kept: RwLock<FixedMap<Subject, Arc<Kept>>>,
     /// Access key ids that the catalog did not find, each with the time of the lookup. Clients choose these ids, so the
@@ -80,6 +83,7 @@ impl Identities {
             uses: UseRecorder::new(context.clone(), metadata.clone()),
             context,
             token_key: TokenKey::new(&key, cluster),
+            swift_token_key: SwiftTokenKey::new(&key, cluster),
             finder: Finder { metadata, key, directory, minio_rules },
             kept: RwLock::default(),
             unknown: RwLock::default(),
@@ -101,10 +105,12 @@ impl Identities {
     /// Returns the identity of an access key.
     ///
     /// # Errors
-    /// `InvalidAccessKeyId` if the key does not exist; `ServiceUnavailable` if the cache has no recent enough entry and
-    /// the catalog does not answer.
+    /// `InvalidAccessKeyId` if the key does not exist, or is a public key; `ServiceUnavailable` if the cache has no
+    /// recent enough entry and the catalog does not answer.
     pub async fn find(&self, id: &str) -> Result<Arc<Identity>, S3Error> {
-        self.find_subject(&Subject::Key(id.to_owned())).await
+        let subject = Subject::Key(id.to_owned());
+        let identity = self.find_subject(&subject).await?;
+        if identity.is_public_key() { Err(LookupError::Unknown.refusal(&subject)) } else { Ok(identity) }
     }
 
     /// Returns whether a recent lookup has found this access key. Does not ask the catalog.

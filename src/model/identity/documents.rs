@@ -33,10 +33,14 @@ pub const OPENID_KIND: &str = "openid";
 pub const MINIO_SETTINGS_KIND: &str = "minio-settings";
 /// In the account `root`: the settings of the LDAP directory. The one document has the same name as its kind.
 pub const DIRECTORY_KIND: &str = "directory";
+/// The user metadata of an account (format 3). The one document has the same name as its kind.
+pub const USER_METADATA_KIND: &str = "user-metadata";
+/// An account's keys for temporary URLs (format 3). The one document has the same name as its kind.
+pub const TEMP_URL_KEYS_KIND: &str = "temp-url-keys";
 
-/// The kinds of format 2 that a carried account takes to its other region.
-pub const CARRIED_KINDS: [&str; 6] =
-    [GROUP_KIND, GROUP_NAME_KIND, ROLE_KIND, LDAP_KIND, POLICY_DETAILS_KIND, PROVIDER_KIND];
+/// The kinds from format 2 on that a carried account takes to its other region.
+pub const CARRIED_KINDS: [&str; 7] =
+    [GROUP_KIND, GROUP_NAME_KIND, ROLE_KIND, LDAP_KIND, POLICY_DETAILS_KIND, PROVIDER_KIND, USER_METADATA_KIND];
 
 record! {
     pub struct PolicyDetails {
@@ -94,8 +98,11 @@ pub fn new_part_in_holder(row: &HolderRow) -> Option<String> {
     inline.or_else(built_in).or_else(|| new_part_in_kept_policy(&row.role.trust))
 }
 
-/// Like [`new_part_in_kept_policy`], for the policy of a service account.
+/// Like [`new_part_in_kept_policy`], for a public key and for the policy of a service account.
 pub fn new_part_in_access_key(row: &AccessKeyRow) -> Option<String> {
+    if row.public_key.is_some() {
+        return Some("a public key".to_owned());
+    }
     part_of_format_3(row.service.as_ref()?.policy.as_bytes())
 }
 
@@ -103,6 +110,7 @@ pub fn new_part_in_access_key(row: &AccessKeyRow) -> Option<String> {
 pub fn new_part_in_document(kind: &str, document: &Bytes) -> Option<String> {
     match kind {
         POLICY_KIND => part_of_format_3(document),
+        USER_METADATA_KIND => Some("metadata of the account".to_owned()),
         GROUP_KIND | ROLE_KIND | LDAP_KIND => new_part_in_holder(&HolderRow::decode(document.clone()).ok()?),
         _ => None,
     }

@@ -14,7 +14,9 @@ use cairn_types::{AccountId, CanonicalId, UnixMillis};
 
 use super::built_in::policy_allowing;
 use super::minio::{MinioFacts, has_minio_mark};
+use super::oci_ids::{OciUserId, url_namespace};
 use super::permissions::{Permissions, compile, compile_all};
+use super::public_key::PublicKey;
 use super::sign_in::RoleTerms;
 use super::token::{KeySource, Source, Token};
 use crate::MinioRules;
@@ -48,6 +50,7 @@ pub struct Identity {
     account_name: String,
     namespace: Namespace,
     default_compartment: Option<String>,
+    swift_compartment: Option<String>,
     is_oss_only: bool,
     /// The stored key, or the key that asked for the token.
     key: Option<Arc<StoredKey>>,
@@ -57,6 +60,8 @@ pub struct Identity {
 struct StoredKey {
     source: KeySource,
     secret: SecretKey,
+    /// If present, only a signature for this key proves the caller, and `secret` proves nothing.
+    public_key: Option<PublicKey>,
     is_service_account: bool,
     /// The row has fields of a stored temporary key. No release has issued a token for such a key.
     needs_token: bool,
@@ -98,6 +103,7 @@ impl Identity {
         let stored = StoredKey {
             source: KeySource { id: id.to_owned(), created: row.created, user_id: user.id },
             secret: key.unwrap(SecretOwner::of_row(id, &row), &row.wrapped_secret)?,
+            public_key: row.public_key.clone().map(PublicKey::from_stored),
             is_service_account: row.service.is_some(),
             needs_token: row.session.is_some() || row.expires.is_some(),
             expires: row.end(),
@@ -156,6 +162,7 @@ impl Identity {
             account_name: account.name.clone(),
             namespace: Namespace::parse(&account.namespace)?,
             default_compartment: account.default_compartment.clone(),
+            swift_compartment: account.swift_compartment.clone(),
             is_oss_only: account.is_oss_only,
             key: None,
             session: None,
@@ -236,6 +243,31 @@ impl Identity {
         &self.namespace
     }
 
+    pub fn account_id(&self) -> AccountId {
+        self.principal().account().expect("credentials belong to an account").1
+    }
+
+    /// Returns the name of the account in the URLs of Swift and OCI.
+    pub fn url_namespace(&self) -> String {
+        url_namespace(self.account_id(), self.namespace.as_str())
+    }
+
+    /// Returns OCI's id of the owner of the stored key. For the session of a role, that is the account.
+    pub fn oci_user(&self) -> OciUserId {
+        OciUserId::new(self.account_id(), self.key().map_or("", |key| &key.user_id))
+    }
+
+    #[inline]
+    pub(super) fn is_public_key(&self) -> bool {
+        self.key.as_ref().is_some_and(|key| key.public_key.is_some())
+    }
+
+    /// Checks a signature of PKCS #1 v1.5 with SHA-256. Returns false if the credentials are not a public key.
+    pub fn verify_rsa_sha256(&self, message: &[u8], signature: &[u8]) -> bool {
+        let public_key = self.key.as_ref().and_then(|key| key.public_key.as_ref());
+        public_key.is_some_and(|key| key.verifies(message, signature))
+    }
+
     /// Returns whether the account signs with OSS's V1, and never with S3's version 2.
     #[inline]
     pub fn is_oss_only(&self) -> bool {
@@ -245,6 +277,11 @@ impl Identity {
     /// Returns the compartment of the account's new buckets.
     pub fn default_compartment(&self) -> &str {
         self.default_compartment.as_deref().unwrap_or(BucketAccess::ROOT_COMPARTMENT)
+    }
+
+    /// Returns the compartment of the buckets that the account creates through Swift; `None` stands for `/`.
+    pub fn swift_compartment(&self) -> Option<&str> {
+        self.swift_compartment.as_deref()
     }
 
     /// Returns whether the credentials are a stored key of a user or account, or a sign-in to the console with such a

@@ -24,10 +24,12 @@ pub enum UsedService {
     Sts,
     SignIn,
     Admin,
+    Swift,
+    Oci,
 }
 
 impl UsedService {
-    /// Returns the name in the answer to `GetAccessKeyLastUsed`. All but the last are AWS's.
+    /// Returns the name in the answer to `GetAccessKeyLastUsed`. The first four are AWS's.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::S3 => "s3",
@@ -35,6 +37,8 @@ impl UsedService {
             Self::Sts => "sts",
             Self::SignIn => "signin",
             Self::Admin => "admin",
+            Self::Swift => "swift",
+            Self::Oci => "oci",
         }
     }
 }

@@ -87,7 +87,7 @@ pub(super) fn access_keys(state: &dyn CatalogRead, query: &ListAccessKeys) -> Re
         Ok((id, row))
     };
     let mut entries: Vec<(String, AccessKeyRow)> = ids.into_iter().map(of_id).collect::<Result<_, ReadError>>()?;
-    entries.retain(|(_, row)| query.with_service_accounts || row.service.is_none());
+    entries.retain(|(_, row)| query.with_service_accounts || row.is_ordinary());
     let more = entries.len() > query.max as usize;
     entries.truncate(query.max as usize);
     Ok(AccessKeyPage { entries, more, ..AccessKeyPage::default() })

@@ -12,9 +12,9 @@ use super::halt::{Halt, refuse};
 use super::identity::{check_account, check_name, next_version};
 use super::identity_change::raise_revision;
 use crate::command::{DeleteAccessKey, PutAccessKey};
-use crate::format::KEY_TERMS_FORMAT;
+use crate::format::{KEY_TERMS_FORMAT, PUBLIC_KEYS_FORMAT};
 use crate::keys::{access_key_key, prefix_range, user_key, user_key_key};
-use crate::limits::{ACCESS_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
+use crate::limits::{ACCESS_KEYS_PER_USER_MAX, PUBLIC_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
 use crate::reply::Refusal;
 use crate::rows::{AccessKeyRow, HolderRow};
 use crate::state::{ReadError, contradiction};
@@ -103,7 +103,7 @@ pub(super) fn keys_of(draft: &Draft<'_>, account: &CanonicalId, user: &str) -> R
     let rows = draft
         .state
         .scan(&range.start[..]..&range.end[..])
-        .take(ACCESS_KEYS_PER_USER_MAX + SERVICE_ACCOUNTS_PER_USER_MAX);
+        .take(ACCESS_KEYS_PER_USER_MAX + SERVICE_ACCOUNTS_PER_USER_MAX + PUBLIC_KEYS_PER_USER_MAX);
     rows.map(|row| {
         let (key, _) = row?;
         let id = String::from_utf8(key[prefix.len()..].to_vec());
@@ -113,11 +113,14 @@ pub(super) fn keys_of(draft: &Draft<'_>, account: &CanonicalId, user: &str) -> R
 }
 
 /// Refuses if the user would have too many permanent access keys, or too many active ones.
-fn check_count(draft: &Draft<'_>, command: &PutAccessKey) -> Result<(), Halt> {
-    let row = &command.row;
+fn check_count(draft: &mut Draft<'_>, command: &PutAccessKey) -> Result<(), Halt> {
+    // An older member counts a public key as an ordinary one.
+    let knows_public_keys = draft.has_reached(PUBLIC_KEYS_FORMAT)?;
+    let counted = |row| if knows_public_keys { row } else { AccessKeyRow { public_key: None, ..row } };
+    let row = counted(command.row.clone());
     let mut others = Vec::new();
     for id in keys_of(draft, &row.account, &row.user)?.iter().filter(|id| **id != command.id) {
-        others.push(draft.required(&access_key_key(id))?);
+        others.push(counted(draft.required(&access_key_key(id))?));
     }
     if row.fits_beside(&others) { Ok(()) } else { refuse(Refusal::TooManyKeys) }
 }

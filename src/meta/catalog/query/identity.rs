@@ -152,7 +152,7 @@ record! {
         3 => pub after: String,
         /// Maximum number of keys.
         4 => pub max: u32,
-        /// Whether the list includes service accounts.
+        /// Whether the list includes service accounts and public keys.
         5 => pub with_service_accounts: bool,
     }
 }

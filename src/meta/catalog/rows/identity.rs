@@ -8,7 +8,9 @@ use cairn_types::s3::PublicAccessBlock;
 use cairn_types::{AccountId, CanonicalId, UnixMillis};
 
 use super::quota::Quota;
-use crate::limits::{ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
+use crate::limits::{
+    ACCESS_KEYS_PER_USER_MAX, ACTIVE_KEYS_PER_USER_MAX, PUBLIC_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX,
+};
 
 record_enum! {
     pub enum AccountState {
@@ -42,6 +44,8 @@ record! {
         137 => pub public_access_block: Option<AccountBlock>,
         /// Whether the account's keys sign with OSS's V1 and never with S3's version 2, which looks alike (format 3).
         138 => pub is_oss_only: bool,
+        /// The compartment of the buckets that Swift's API creates; absent means `/` (format 3).
+        139 => pub swift_compartment: Option<String>,
     }
 }
 
@@ -179,6 +183,9 @@ record! {
         13 => pub last_service: String,
         /// Whether uses were recorded since the key was made. Only then does a missing `last_used` mean "never".
         14 => pub has_use_history: bool,
+        /// Present if the key is an RSA public key: the DER of its `SubjectPublicKeyInfo`. The secret is then random,
+        /// and is never shown or accepted.
+        15 => pub public_key: Option<Bytes>,
     }
 }
 
@@ -195,6 +202,11 @@ record! {
 }
 
 impl AccessKeyRow {
+    /// Returns whether the key is neither a service account nor a public key.
+    pub fn is_ordinary(&self) -> bool {
+        self.service.is_none() && self.public_key.is_none()
+    }
+
     /// Returns the name of a key of any kind, or an empty text.
     pub fn given_name(&self) -> &str {
         self.service.as_ref().map_or(&self.name, |service| &service.name)
@@ -227,7 +239,11 @@ impl AccessKeyRow {
 
     /// Returns whether a user with the keys `others` stays within the limits with this key too.
     pub fn fits_beside(&self, others: &[Self]) -> bool {
-        let alike = || others.iter().filter(|other| other.service.is_some() == self.service.is_some());
+        let kind = |row: &Self| (row.service.is_some(), row.public_key.is_some());
+        let alike = || others.iter().filter(|other| kind(other) == kind(self));
+        if self.public_key.is_some() {
+            return alike().count() < PUBLIC_KEYS_PER_USER_MAX;
+        }
         if self.service.is_some() {
             return alike().count() < SERVICE_ACCOUNTS_PER_USER_MAX;
         }

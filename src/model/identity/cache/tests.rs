@@ -11,9 +11,10 @@ use cairn_metadata::ServiceError;
 use cairn_runtime::{Context, sim};
 use cairn_s3::S3ErrorCode;
 use cairn_s3::auth::SecretKey;
-use cairn_types::{ClusterId, UnixMillis};
+use cairn_types::{AccountId, ClusterId, UnixMillis};
 
 use super::super::token::{KeySource, Source, Token};
+use super::super::{Delegation, OciUserId, PublicKey, PublicKeyId};
 use super::Identities;
 use crate::cluster_key::{ClusterKey, SecretOwner};
 use crate::fake_root::{FakeRoot, no_directory};
@@ -88,6 +89,96 @@ fn a_key_with_an_unreadable_policy_cannot_be_used() {
             let found = identities.find("AK").await;
             assert_eq!(found.as_ref().err().map(|error| error.code), wanted, "{policy}");
             assert!(found.is_err() || found.is_ok_and(|identity| identity.permissions().policies.len() == 1));
+        }
+    });
+}
+
+#[test]
+fn a_swift_token_lasts_a_day_and_is_no_session_token() {
+    sim::run(1, |context| async move {
+        let (identities, _root) = in_use(&context).await;
+        let wrong = identities.find_by_secret("AK", "secreT").await;
+        assert_eq!(wrong.err().map(|error| error.code), Some(S3ErrorCode::SignatureDoesNotMatch));
+        let caller = identities.find_by_secret("AK", "secret").await.unwrap();
+        let (token, expires) = identities.issue_swift_token(&caller).unwrap();
+        assert_eq!(expires.since(context.clock.wall()), Duration::from_hours(24));
+        assert!(identities.find_usable("AK", Some(&token)).await.is_err());
+
+        let source = Source::Key(caller.key().unwrap().clone());
+        let issued = identities.issue(&Token { source, expires, ..Token::default() }).unwrap();
+        let session = identities.find_usable(&issued.pair.access_key, Some(&issued.token)).await.unwrap();
+        assert!(identities.find_by_swift_token(&issued.token).await.is_err());
+        assert!(identities.issue_swift_token(&session).is_err() && Delegation::of(&session).is_none());
+    });
+}
+
+#[test]
+fn a_swift_token_expires_with_its_key() {
+    sim::run(1, |context| async move {
+        let end = UnixMillis(context.clock.wall().0 + 900_000);
+        let row = AccessKeyRow { wrapped_secret: wrapped(&context), valid_until: Some(end), ..AccessKeyRow::default() };
+        let root = FakeRoot::new(knows(row));
+        let identities = new_cache(&context, &root);
+        let (token, expires) = identities.issue_swift_token(&identities.find("AK").await.unwrap()).unwrap();
+        assert_eq!(expires, end);
+        for (seconds, expected) in [(0, None), (890, None), (10, Some(S3ErrorCode::ExpiredToken))] {
+            context.clock.sleep(Duration::from_secs(seconds)).await;
+            assert_eq!(identities.find_by_swift_token(&token).await.err().map(|error| error.code), expected);
+        }
+    });
+}
+
+#[test]
+fn a_swift_token_and_a_delegation_end_with_their_key() {
+    sim::run(1, |context| async move {
+        let row = AccessKeyRow { wrapped_secret: wrapped(&context), ..AccessKeyRow::default() };
+        let (identities, root) = in_use(&context).await;
+        let caller = identities.find("AK").await.unwrap();
+        let delegation = Delegation::of(&caller).unwrap();
+        let (token, _) = identities.issue_swift_token(&caller).unwrap();
+        for (present, works) in [
+            (Some(AccessKeyRow { state: AccessKeyState::Inactive, ..row.clone() }), false),
+            (Some(row.clone()), true),
+            (Some(AccessKeyRow { valid_until: Some(UnixMillis(1)), ..row.clone() }), false),
+            (Some(AccessKeyRow { created: UnixMillis(7), ..row.clone() }), false),
+            (None, false),
+        ] {
+            match present {
+                Some(row) => root.answer(knows(row)),
+                None => root.answer(knows_nobody),
+            }
+            context.clock.sleep(Duration::from_secs(5)).await;
+            let expected = (!works).then_some(S3ErrorCode::InvalidAccessKeyId);
+            assert_eq!(identities.find_delegate(&delegation).await.err().map(|error| error.code), expected);
+            assert_eq!(identities.find_by_swift_token(&token).await.err().map(|error| error.code), expected);
+        }
+    });
+}
+
+#[test]
+fn a_public_key_and_a_key_pair_never_pass_for_each_other() {
+    sim::run(1, |context| async move {
+        let public_key = PublicKey::from_pem(include_str!("../../golden/public_key.pem")).unwrap();
+        let id = PublicKeyId { user: OciUserId::new(AccountId::default(), ""), fingerprint: public_key.fingerprint() };
+        let key_id = format!("{}/{}/{}", id.tenancy(), id.user, id.fingerprint);
+        let access_key = id.access_key();
+        let secret = SecretKey::new("secret".to_owned());
+        let wrapped_secret = key(&context).wrap(SecretOwner::of_row(&access_key, &AccessKeyRow::default()), &secret);
+        for is_public in [true, false] {
+            let public_key = is_public.then(|| public_key.to_stored());
+            let row = AccessKeyRow { wrapped_secret: wrapped_secret.clone(), public_key, ..AccessKeyRow::default() };
+            let root = FakeRoot::new(move |_: &Query| {
+                Ok(Answer::AccessKey(Box::new(AccessKeyFound { key: row.clone(), ..AccessKeyFound::default() })))
+            });
+            let identities = new_cache(&context, &root);
+            let found = identities.find_by_public_key(&key_id).await;
+            assert_eq!(found.is_ok(), is_public);
+            assert_eq!(identities.find_usable(&access_key, None).await.is_ok(), !is_public);
+            assert_eq!(identities.find_by_secret(&access_key, "secret").await.is_ok(), !is_public);
+            if let Ok(caller) = found {
+                assert!(identities.issue_swift_token(&caller).is_err());
+                assert!(identities.find_delegate(&Delegation::of(&caller).unwrap()).await.is_ok());
+            }
         }
     });
 }
