@@ -5,18 +5,23 @@ use cairn_admin::account::{
     AccountCreated, AccountInfo, AccountList, BlockSwitches, CreateAccount, DeleteAccount, ListAccounts,
     SetAccountState, SetDefaultCompartment, SetPublicAccessBlock, SetSignatures, ShowAccount,
 };
+use cairn_admin::public_key::ShowCompartmentId;
 use cairn_model::admin::{AccountName, AccountReference, Email, EnabledState, NamespaceName};
 use cairn_text::output::{OutputFormat, fields, table};
 use cairn_types::s3::PublicAccessBlock;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use super::arguments::{api_command, name_argument, required};
+use super::arguments::{account, account_argument, api_command, name_argument, required};
 use super::signed_client::SignedClient;
 use crate::compartment;
 
 const ACCOUNT_HELP: &str = "name, e-mail address, 12-digit id or canonical id";
 
 pub(super) fn command() -> Command {
+    let swift = Arg::new("swift")
+        .long("swift")
+        .action(ArgAction::SetTrue)
+        .help("set the default of Swift's API instead of that of S3 and OSS");
     let email = Arg::new("email")
         .long("email")
         .value_name("E-MAIL")
@@ -52,7 +57,12 @@ pub(super) fn command() -> Command {
         .subcommand(about("enable", "Lets the buckets and keys of an account work again"))
         .subcommand(
             about("set-compartment", "Chooses the compartment of an account's new buckets")
-                .arg(compartment::path_argument()),
+                .arg(compartment::path_argument())
+                .arg(swift),
+        )
+        .subcommand(
+            api_command("compartment-id", "Prints the id by which OCI's clients name a compartment")
+                .args([compartment::path_argument(), account_argument()]),
         )
         .subcommand(
             about("set-signatures", "Chooses between OSS's signature V1 alone, and V1 beside S3's version 2")
@@ -78,7 +88,12 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
         "enable" => set(client, output, matches, EnabledState::Active),
         "set-compartment" => {
             let (account, compartment) = (account_reference(matches)?, required(matches, "path").to_owned());
-            output.print(&client.call(&SetDefaultCompartment { account, compartment })?, info)
+            let swift = matches.get_flag("swift");
+            output.print(&client.call(&SetDefaultCompartment { account, compartment, swift })?, info)
+        }
+        "compartment-id" => {
+            let show = ShowCompartmentId { account: account(matches)?, compartment: required(matches, "path").into() };
+            output.print(&client.call(&show)?, |id| format!("{}\n", id.compartment_id))
         }
         "set-signatures" => {
             let oss_only = required(matches, "signatures") == "oss-only";
@@ -145,6 +160,7 @@ fn info(account: &AccountInfo) -> String {
         ("e-mail", &account.email),
         ("namespace", account.namespace.as_deref().unwrap_or("-")),
         ("compartment", account.default_compartment.as_deref().unwrap_or("/")),
+        ("for Swift", account.swift_compartment.as_deref().unwrap_or("/")),
         ("account id", &account.account_id),
         ("canonical id", &account.canonical_id),
         ("state", account.state.word()),

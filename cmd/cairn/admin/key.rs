@@ -53,6 +53,18 @@ impl Expiry {
     }
 }
 
+pub(super) fn term_arguments() -> [Arg; 2] {
+    [
+        option("name", "NAME", "name by which people tell the key from others"),
+        option("expires", "WHEN", EXPIRES_HELP).value_parser(Expiry::parse),
+    ]
+}
+
+/// Returns the time of `--expires` in ISO 8601.
+pub(super) fn expiry(client: &SignedClient, matches: &ArgMatches) -> Option<String> {
+    matches.get_one::<Expiry>("expires").map(|expiry| expiry.time(client.clock.wall()).to_string())
+}
+
 pub(super) fn command() -> Command {
     let of_user = |name, about| {
         let user = user_argument("user of the account [default: the account itself]");
@@ -70,8 +82,7 @@ pub(super) fn command() -> Command {
                 "Makes an access key, or takes the pair in CAIRN_NEW_ACCESS_KEY and CAIRN_NEW_SECRET_KEY",
             )
             .long_about(CREATE_HELP)
-            .arg(option("name", "NAME", "name by which people tell the key from others"))
-            .arg(option("expires", "WHEN", EXPIRES_HELP).value_parser(Expiry::parse)),
+            .args(term_arguments()),
         )
         .subcommand(of_user("list", "Lists access keys, with their expiry and their last use").arg(all))
         .subcommand(about("disable", "Disables an access key, within 5 seconds"))
@@ -98,7 +109,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
 fn create(client: &SignedClient, output: OutputFormat, matches: &ArgMatches) -> Result<()> {
     let (account, user) = (account(matches)?, user(matches)?);
     let name = matches.get_one::<String>("name").cloned();
-    let expires = matches.get_one::<Expiry>("expires").map(|expiry| expiry.time(client.clock.wall()).to_string());
+    let expires = expiry(client, matches);
     let Some(GivenPair { access_key, secret_key }) = pair_from_environment("NEW")? else {
         return output.print(&client.call(&CreateKey { account, user, name, expires })?, created);
     };
@@ -163,6 +174,9 @@ fn created(key: &KeyCreated) -> String {
 }
 
 fn state(key: &KeyInfo) -> String {
+    if key.fingerprint.is_some() {
+        return format!("{} public key", state_word(key));
+    }
     if !key.service_account {
         return state_word(key).to_owned();
     }
@@ -170,15 +184,15 @@ fn state(key: &KeyInfo) -> String {
     format!("{} service account{end}", state_word(key))
 }
 
-fn state_word(key: &KeyInfo) -> &'static str {
+pub(super) fn state_word(key: &KeyInfo) -> &'static str {
     if key.expired { "expired" } else { key.state.word() }
 }
 
-fn last_use(key: &KeyInfo) -> String {
+pub(super) fn last_use(key: &KeyInfo) -> String {
     key.last_used.as_deref().unwrap_or(if key.never_used { "never" } else { "unknown" }).to_owned()
 }
 
-fn or_dash(text: Option<&str>) -> String {
+pub(super) fn or_dash(text: Option<&str>) -> String {
     text.unwrap_or("-").to_owned()
 }
 
@@ -207,6 +221,7 @@ fn list_of_all(list: &KeyPage) -> String {
         let kind = match (administrator, key.service_account) {
             (true, _) => "administrator",
             (false, true) => "service-account",
+            (false, false) if key.fingerprint.is_some() => "public-key",
             (false, false) => "key",
         };
         let is_held = *owner_disabled && !key.expired && key.state == EnabledState::Active;

@@ -33,6 +33,7 @@ mod outlook;
 mod policy;
 mod price;
 mod provider;
+mod public_key;
 mod quota;
 mod reclaim_backups;
 mod recover;
@@ -87,6 +88,7 @@ pub(crate) fn command() -> Command {
         .subcommand(account::command())
         .subcommand(user::command())
         .subcommand(key::command())
+        .subcommand(public_key::command())
         .subcommand(policy::command())
         .subcommand(group::command())
         .subcommand(role::command())
@@ -202,6 +204,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<()> {
                 "clock" => clock::run(client, output, verb, matches),
                 "job" => job::run(client, output, verb, matches),
                 "key" => key::run(client, output, verb, matches),
+                "public-key" => public_key::run(client, output, verb, matches),
                 "policy" => policy::run(client, output, verb, matches),
                 "kms" => kms::run(client, output, verb, matches),
                 "lifecycle" => lifecycle::preview(client, output, matches),

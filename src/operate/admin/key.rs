@@ -4,7 +4,7 @@ use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
 use cairn_iam::store::{HolderKind, KeyTerms, Transaction, UseHistory};
 use cairn_iam::transact;
 use cairn_model::admin::{AccountReference, AdminError, Administrator, Done, EnabledState, Entity, Perform, UserName};
-use cairn_model::identity::KeyPair;
+use cairn_model::identity::{KeyPair, PublicKey};
 use cairn_runtime::boxed;
 use cairn_s3::auth::SecretKey;
 use cairn_types::UnixMillis;
@@ -83,6 +83,9 @@ pub struct KeyInfo {
     /// Whether `mc admin` has made the key as a service account.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub service_account: bool,
+    /// Present if the key is an RSA public key, which works only with OCI's API.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// When the key expires, in ISO 8601.
@@ -113,6 +116,7 @@ impl KeyInfo {
             },
             created: row.created.to_string(),
             service_account: row.service.is_some(),
+            fingerprint: row.public_key.clone().map(|der| PublicKey::from_stored(der).fingerprint().to_string()),
             name: some_name(row.given_name()),
             expires: row.end().map(|time| time.to_string()),
             expired: row.has_expired(now),

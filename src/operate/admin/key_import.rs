@@ -107,7 +107,7 @@ async fn same_key(
     let how = if stored.account != store.account.id
         || stored.user != user
         || stored.expires.is_some()
-        || stored.service.is_some()
+        || !stored.is_ordinary()
     {
         "and belongs to another account or user: choose another id"
     } else if !store.has_secret(&pair.access_key, &stored, &pair.secret) {

@@ -103,7 +103,7 @@ impl Survey<'_> {
             for (id, key) in store.keys_of(&user).await? {
                 self.keys.push(OwnedKey {
                     account: row.name.clone(),
-                    administrator: row.administrator && user.is_empty() && key.service.is_none(),
+                    administrator: row.administrator && user.is_empty() && key.is_ordinary(),
                     owner_disabled: is_disabled || row.state == AccountState::Disabled,
                     key: KeyInfo::of(id, &key, history, store.now()),
                 });

@@ -43,6 +43,7 @@ pub mod origin;
 pub mod policy;
 pub mod price;
 pub mod provider;
+pub mod public_key;
 pub mod quota;
 mod redundancy;
 pub mod remote;

@@ -98,9 +98,11 @@ async fn verify_signature(
     let client: Client = *parts.extensions.get().expect("the admin port and the console name the client");
     let values = AdminValues { caller: &identity, client, headers: &parts.headers, now };
     identity.require_admin_right(right, &values)?;
-    // The list of all keys contains the list of each owner.
-    if operation == "key/list-all" {
-        identity.require_admin_right(AdminRight::to_view("key/list"), &values)?;
+    // A policy that denies the listing or the creation of keys covers the other ways to do so.
+    match operation {
+        "key/list-all" | "key/list-public" => identity.require_admin_right(AdminRight::to_view("key/list"), &values)?,
+        "key/add-public" => identity.require_admin_right(AdminRight::to_administer("key/create"), &values)?,
+        _ => {}
     }
     let (account, _) = identity.principal().account().expect("an administrator has an account");
     let key = identity.key().map(|key| format!("access key {}", key.id));

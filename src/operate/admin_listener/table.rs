@@ -3,8 +3,8 @@
 
 use cairn_admin::{
     account, bill, bucket, class, clock, disk, domain, explain, group, identity_import, key, key_import, key_survey,
-    kms, kms_material, kms_service, ldap, limit, metering, node, origin, policy, price, provider, quota, remote,
-    remote_identities, role, target, tier, user,
+    kms, kms_material, kms_service, ldap, limit, metering, node, origin, policy, price, provider, public_key, quota,
+    remote, remote_identities, role, target, tier, user,
 };
 use cairn_events::{backlog, set_aside};
 use cairn_lifecycle::preview;
@@ -50,6 +50,8 @@ routes! {
         POST "/admin/v1/account/set-state", Administrator, Perform(account::SetAccountState);
         /// Chooses the compartment of an account's new buckets.
         POST "/admin/v1/account/set-compartment", Administrator, Perform(account::SetDefaultCompartment);
+        /// Returns the id by which OCI's clients name a compartment.
+        POST "/admin/v1/account/compartment-id", Viewer, Perform(public_key::ShowCompartmentId);
         /// Says whether an account signs with both OSS's V1 and S3's version 2, or only with V1.
         POST "/admin/v1/account/set-signatures", Administrator, Perform(account::SetSignatures);
         /// Replaces or removes the public access block of an account.
@@ -76,6 +78,10 @@ routes! {
         POST "/admin/v1/key/list", Viewer, Perform(key::ListKeys);
         /// Lists the access keys of all accounts and users, in pages.
         POST "/admin/v1/key/list-all", Viewer, Perform(key_survey::ListAllKeys);
+        /// Adds an RSA public key for OCI's API.
+        POST "/admin/v1/key/add-public", Administrator, Perform(public_key::AddPublicKey);
+        /// Lists the public keys of a user or of an account, with the settings for OCI's clients.
+        POST "/admin/v1/key/list-public", Viewer, Perform(public_key::ListPublicKeys);
         /// Enables or disables an access key.
         POST "/admin/v1/key/set-state", Administrator, Perform(key::SetKeyState);
         /// Deletes an access key.

@@ -20,7 +20,8 @@ from .identity import (
     temporary,
     trusting,
 )
-from .key_terms import listed_key, new_key
+from .key_terms import add_public_key, listed_key, new_key
+from .oci import KeyPair
 from .sign_on import GROUPS, PEOPLE, READER, READER_PASSWORD, PrivateAuthority, Slapd
 from .waiting import wait_until
 
@@ -28,6 +29,7 @@ IDENTITIES_FILE = "identities.json"
 SERVICE_ACCOUNT, DISABLED_USER = Keys("narrow", "secret-of-narrow"), Keys("disabled", "secret-of-disabled")
 VIEWER = Keys("viewer", "secret-of-viewer")
 OF_KEEPER = ("--user", "keeper")
+OF_ANN = ("--account", "team", "--user", "ann")
 PROVIDER = "https://login.invalid"
 
 
@@ -57,6 +59,7 @@ def keep_identities(store: Deployment) -> None:
     kept = {"owner": asdict(owner), "ann": asdict(ann), "session": asdict(session)}
     kept |= {"role": role, "bucket": tenant.bucket, "shown": shown(store, owner), "has_block": True}
     kept["key_terms"] = keep_key_terms(store)
+    kept["public_key"] = add_public_key(admin_cli(store), KeyPair().public_bytes(), *OF_ANN, "--name", "laptop")
     (store.directory / IDENTITIES_FILE).write_text(json.dumps(kept))
 
 
@@ -123,6 +126,11 @@ def check_identities(store: Deployment) -> None:
         assert code_of(owner.put_bucket_acl, Bucket=kept["bucket"], ACL="public-read") == "AccessDenied"
     if "key_terms" in kept:  # from format 3 on
         check_key_terms(store, kept["key_terms"])
+    if "public_key" in kept:  # from format 3 on
+        (listed,) = admin_cli(store).call("public-key", "list", *OF_ANN)["keys"]
+        for name in ("user", "fingerprint", "tenancy", "namespace"):
+            assert listed[name] == kept["public_key"][name]
+        assert kept["public_key"]["key"].items() <= listed["key"].items()
     # Only a token that opens can be found to have expired.
     assert code_of(Temporary(**kept["session"]).client(store, "sts").get_caller_identity) in (None, "ExpiredToken")
     assert rights_of(SERVICE_ACCOUNT.client(store), "encrypted", "plain/small") == "r"

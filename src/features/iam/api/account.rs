@@ -50,7 +50,8 @@ impl Call<'_> {
         ] {
             entries.push((key, self.store.count(kind, u32::MAX).await? as usize));
         }
-        entries.push(("AccountAccessKeysPresent", self.store.keys_of("").await?.len().min(1)));
+        let has_keys = self.store.keys_of("").await?.iter().any(|(_, key)| key.public_key.is_none());
+        entries.push(("AccountAccessKeysPresent", has_keys.into()));
         self.xml.open("SummaryMap");
         for (key, value) in entries {
             self.xml.open("entry").text("key", key).value("value", value).close();

@@ -2,11 +2,12 @@
 //!
 //! The console adds the parameter `Extended=true`, which AWS lacks. A new key can then have a `Name` and an
 //! `Expiration`, and a list says all that the page shows. A user from MinIO then reaches the own service accounts without
-//! an `Allow`, as with `mc admin accesskey`.
+//! an `Allow`, as with `mc admin accesskey`. With the parameter `PublicKey`, the new key is that RSA key. Only an
+//! extended list has such keys, because programs would count them among the two active keys of a user.
 
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
 use cairn_model::admin::{AdminError, Entity};
-use cairn_model::identity::KeyPair;
+use cairn_model::identity::{KeyPair, PublicKeyId};
 use cairn_policy::{AccessedResource, Action, Decision, Denied, Principal};
 
 use super::page::Page;
@@ -102,6 +103,9 @@ impl Call<'_> {
         if terms.expires().is_some_and(|end| end <= self.store.now()) {
             return Err(AdminError::Invalid("the expiry must be a time in the future".to_owned()));
         }
+        if let Some(pem) = parameter("PublicKey") {
+            return self.add_public_key(&owner, pem, &terms).await;
+        }
         let terms = if owner.reach == Reach::All { terms.of_key() } else { terms.of_service_account() };
         let row = self.store.add_key_like(&owner.name, &pair, terms).await?;
         self.xml.open("AccessKey").text("SecretAccessKey", pair.secret.expose());
@@ -109,6 +113,18 @@ impl Call<'_> {
             self.write_terms(&row);
         }
         self.close_key(&pair.access_key, &row);
+        Ok(())
+    }
+
+    async fn add_public_key(&mut self, owner: &Owner, pem: &str, terms: &KeyTerms) -> Outcome {
+        if owner.reach != Reach::All {
+            return Err(AdminError::Denied("You may create only service accounts".to_owned()));
+        }
+        let (id, row) = self.store.add_public_key(&owner.name, pem, terms).await?;
+        self.xml.open("AccessKey");
+        self.write_terms(&row);
+        self.write_public_key(&id);
+        self.close_key(&id.access_key(), &row);
         Ok(())
     }
 
@@ -137,14 +153,19 @@ impl Call<'_> {
         let (owner, mut page) = (self.key_owner().await?, Page::of(self.parameters)?);
         let is_extended = self.is_extended()?;
         let history = if is_extended { self.write_rights().await? } else { None };
+        let public_keys = if is_extended { self.store.public_keys_of(&owner.name).await? } else { Vec::new() };
         self.xml.open("AccessKeyMetadata");
         for (id, row) in self.store.keys_of(&owner.name).await? {
-            if !page.takes(&id, &self.xml) {
+            let public_key = public_keys.iter().map(|(key, _)| key).find(|key| key.access_key() == id);
+            if (row.public_key.is_some() && public_key.is_none()) || !page.takes(&id, &self.xml) {
                 continue;
             }
             self.xml.open("member");
             if is_extended {
                 self.write_terms(&row);
+            }
+            if let Some(public_key) = public_key {
+                self.write_public_key(public_key);
             }
             if let Some(history) = history {
                 self.xml.optional("LastUsedDate", row.last_used.map(|time| time.to_string()).as_deref());
@@ -193,6 +214,10 @@ impl Call<'_> {
         self.xml.remark("Name", row.given_name()).value("ServiceAccount", row.service.is_some());
         self.xml.optional("Expiration", row.end().map(|end| end.to_string()).as_deref());
         self.xml.value("Expired", row.has_expired(self.store.now()));
+    }
+
+    fn write_public_key(&mut self, id: &PublicKeyId) {
+        self.xml.value("Fingerprint", id.fingerprint).text("OciConfig", &self.store.oci_config(id));
     }
 
     /// Writes the elements of a key, and closes the element around them.

@@ -216,15 +216,23 @@ impl Transaction {
         Ok(())
     }
 
-    /// Deletes a holder with its inline policies. A user must have no keys, and a group no members.
+    /// Deletes a holder with its inline policies and public keys. A user must have no other keys, and a group no
+    /// members.
     #[boxed]
     pub async fn delete(&mut self, holder: &Holder) -> Result<(), AdminError> {
+        let keys = if holder.kind == HolderKind::User { self.keys_of(&holder.name).await? } else { Vec::new() };
         let rest = match holder.kind {
-            HolderKind::User if !self.keys_of(&holder.name).await?.is_empty() => "access keys: delete them first",
+            HolderKind::User if keys.iter().any(|(_, key)| key.public_key.is_none()) => {
+                "access keys: delete them first"
+            }
             HolderKind::Group if !self.members(holder).await?.is_empty() => "members: remove them first",
             kind => {
                 if kind == HolderKind::Role && !is_strict_id(&holder.row.id) && self.draws_strict_ids().await? {
                     self.set(FORMER_ROLE_KIND, &holder.name, Some(holder.row.id.clone().into()));
+                }
+                // IAM's lists lack public keys, so programs cannot delete them first.
+                for (id, key) in keys {
+                    self.delete_key(&id, &key).await?;
                 }
                 self.write(holder, None);
                 return Ok(());

@@ -1,7 +1,7 @@
 //! Access keys and service accounts. An empty user name stands for the account itself.
 
 use cairn_catalog::format::KEY_TERMS_FORMAT;
-use cairn_catalog::limits::SERVICE_ACCOUNTS_PER_USER_MAX;
+use cairn_catalog::limits::{PUBLIC_KEYS_PER_USER_MAX, SERVICE_ACCOUNTS_PER_USER_MAX};
 use cairn_catalog::query::{FindAccessKey, ListAccessKeys};
 use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, ServiceAccount};
 use cairn_model::admin::{AdminError, Entity, LISTED_MAX};
@@ -14,7 +14,8 @@ use cairn_s3::auth::SecretKey;
 use super::{Holder, HolderKind, Transaction, UseHistory};
 
 impl Transaction {
-    /// Returns a user's keys with the service accounts, but without the keys that this transaction has deleted.
+    /// Returns a user's keys with the service accounts and the public keys, but without the keys that this transaction
+    /// has deleted.
     #[boxed]
     pub async fn keys_of(&self, user: &str) -> Result<Vec<(String, AccessKeyRow)>, AdminError> {
         let (account, user) = (self.account.id.clone(), user.to_owned());
@@ -118,6 +119,9 @@ impl Transaction {
                 Some(_) => {
                     AdminError::Limit(format!("a user has at most {SERVICE_ACCOUNTS_PER_USER_MAX} service accounts"))
                 }
+                None if row.public_key.is_some() => AdminError::Limit(format!(
+                    "a user has at most {PUBLIC_KEYS_PER_USER_MAX} public keys: delete one first"
+                )),
                 None => AdminError::TooManyKeys,
             });
         }
@@ -167,7 +171,7 @@ impl Transaction {
     /// to ask for a new one.
     fn keep_administrator(&self, ended: &AccessKeyRow, others: &[AccessKeyRow]) -> Result<(), AdminError> {
         let administers = |row: &AccessKeyRow| {
-            self.account.row.administrator && row.user.is_empty() && row.service.is_none() && row.valid_until.is_none()
+            self.account.row.administrator && row.user.is_empty() && row.is_ordinary() && row.valid_until.is_none()
         };
         if administers(ended) && !others.iter().any(|row| administers(row) && row.state == AccessKeyState::Active) {
             let has_expiring =

@@ -11,6 +11,7 @@ mod marks;
 mod policies;
 mod principals;
 mod providers;
+mod public_keys;
 mod roles;
 mod transaction;
 
