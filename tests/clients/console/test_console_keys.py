@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from playwright.sync_api import expect
 
 from harness.accounts import Keys, admin_cli
@@ -10,6 +11,7 @@ from harness.console_access import act, make_key, refused, show, take_secret
 from harness.console_roles import marked_role
 from harness.identity import Tenant, allow, code_of, minio_admin, policy
 from harness.key_terms import from_now, listed_key, new_key
+from harness.oci import KeyPair
 from harness.waiting import wait_until
 
 
@@ -94,6 +96,37 @@ def test_an_administrator_sees_all_keys_and_is_asked_before_making_an_administra
     show(console, "access-keys?account=sales")
     expect(console.page.locator("tbody code")).to_have_count(3)
     expect(row_of(console, sales.account)).to_contain_text("Account sales")
+
+
+@pytest.mark.parametrize("visitor", ["user", "administrator"])
+def test_a_public_key_is_added_with_its_settings_and_deleted(visit, tenant, visitor):
+    ann = tenant.user("ann", allow("iam:*AccessKey*", tenant.arn("user/ann")))
+    if visitor == "user":
+        console = visit(tenant.store, "access", who=ann)
+    else:
+        console = visit(tenant.store, f"access-user?account={tenant.account.account_id}&name=ann")
+    key = KeyPair()
+    console.click("Add public key")
+    console.field("Public key").fill(key.private_pem().decode())
+    refused(console, "Add public key", "This is a private key, so it was not sent")
+    console.field("Public key").fill("ssh-rsa AAAA")
+    refused(console, "Add public key", "one PEM block")
+    console.field("Public key").fill(key.public_bytes().decode())
+    console.field("Name").fill("Laptop")
+    console.examine("access-add-public-key")
+    console.submit("Add public key")
+    (stored,) = tenant.admin("public-key", "list", "--user", "ann")["keys"]
+    expect(console.page.get_by_role("dialog")).to_contain_text(stored["config"])
+    console.examine("access-oci-settings")
+    console.submit("Done")
+    row = console.page.get_by_role("row").filter(has_text=key.fingerprint)
+    expect(row).to_contain_text(re.compile("Laptop.*Public key.*Active"))
+    console.examine("access-public-key")
+    console.click(f"Settings {key.fingerprint}")
+    expect(console.page.get_by_role("dialog")).to_contain_text(stored["config"])
+    console.submit("Done")
+    act(console, f"Delete {key.fingerprint}", "Delete key")
+    assert tenant.admin("public-key", "list", "--user", "ann")["keys"] == []
 
 
 def test_a_sign_in_with_a_key_that_expires_makes_keys_that_end_with_it(visit, tenant):

@@ -55,7 +55,7 @@ async function keysOfAccount(signal, account) {
   const own = (await admin("key/list", { account: account_id }, { signal })).keys.map((/** @type {Row} */ key) => ({
     ...key,
     account: display_name,
-    administrator: administrator && !key.service_account,
+    administrator: administrator && !key.service_account && !key.fingerprint,
     owner_disabled: state !== "active",
   }));
   const { rows, isWhole } = await allKeys(signal, account);
@@ -82,8 +82,8 @@ async function allKeys(signal, account) {
 }
 
 /** @type {(row: Row, wanted: string) => boolean} */
-function matches({ access_key, name, account, user_name }, wanted) {
-  return [access_key, name, account, user_name].some((text) => text?.toLowerCase().includes(wanted));
+function matches({ access_key, fingerprint, name, account, user_name }, wanted) {
+  return [access_key, fingerprint, name, account, user_name].some((text) => text?.toLowerCase().includes(wanted));
 }
 
 /** @param {Row} row */

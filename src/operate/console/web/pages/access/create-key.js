@@ -34,10 +34,10 @@ export async function createKey(identities, owner) {
   /** @type {KeyPair | undefined} */
   let made;
   const action = async (/** @type {import("../../ui/form.js").Values} */ values) => {
-    const expires = expiryOf(values);
-    const pair = await identities.createKey(user, { name: values.name.trim(), expires });
+    const terms = termsOf(values);
+    const pair = await identities.createKey(user, terms);
     // Behind a load balancer, a gateway of an earlier release ignores the expiry in a call to IAM.
-    if (expires && !pair.expires) {
+    if (terms.expires && !pair.expires) {
       await identities.removeKey({ ...pair, state: "active", created: "" }, user);
       throw new Error("A key with an expiry needs a finished upgrade of the cluster.");
     }
@@ -46,18 +46,25 @@ export async function createKey(identities, owner) {
   const [title, submit] = owner.administrator
     ? ["Create an administrator's key?", "Create administrator's key"]
     : [`Create a key of ${owner.kind} ${owner.name}`, "Create key"];
-  await formDialog(
-    { title, submit, action },
-    warningFor(owner),
-    input("Name", { name: "name", maxlength: NAME_CHARACTERS_MAX, hint: "Optional. Say what uses the key: “laptop”." }),
-    expiryFields(),
-    muted("The name and the expiry cannot be changed later."),
-  );
+  await formDialog({ title, submit, action }, warningFor(owner), termFields());
   if (made) showSecret(made, owner);
 }
 
+export function termFields() {
+  return [
+    input("Name", { name: "name", maxlength: NAME_CHARACTERS_MAX, hint: "Optional. Say what uses the key: “laptop”." }),
+    expiryFields(),
+    muted("The name and the expiry cannot be changed later."),
+  ];
+}
+
+/** @param {import("../../ui/form.js").Values} values of `termFields` */
+export function termsOf(values) {
+  return { name: values.name.trim(), expires: expiryOf(values) };
+}
+
 /** @param {Owner} owner */
-function warningFor({ kind, name, administrator }) {
+export function warningFor({ kind, name, administrator }) {
   if (kind === "user") return false;
   const power = administrator
     ? "This key is an administrator's."

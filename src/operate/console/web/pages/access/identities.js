@@ -26,6 +26,7 @@ import { throughIam } from "./through-iam.js";
  * @property {string} created
  * @property {string} [name]
  * @property {boolean} [service_account]
+ * @property {string} [fingerprint] only of an RSA public key
  * @property {string} [expires]
  * @property {boolean} [expired]
  * @property {string} [last_used]
@@ -64,6 +65,9 @@ import { throughIam } from "./through-iam.js";
  * @property {(user?: string) => Promise<{keys: Key[], rights: KeyRights}>} keys
  * @property {(user?: string, terms?: KeyTerms) => Promise<KeyPair>} createKey
  *   without an expiry, the key lasts as long as the visitor's own
+ * @property {(user: string | undefined, pem: string, terms: KeyTerms) => Promise<string>} addPublicKey
+ *   returns the lines for ~/.oci/config
+ * @property {(key: Key, owner: {account?: string, user?: string}) => Promise<string | undefined>} ociConfig
  * @property {(key: Key, isActive: boolean, user?: string) => Change} setKeyState
  * @property {(key: Key, user?: string) => Change} removeKey
  * @property {() => Promise<{name: string, created: string}[]>} policies without the built-in ones

@@ -8,6 +8,7 @@ import { badge } from "../../ui/layout.js";
 import { notice } from "../../ui/notice.js";
 import { table } from "../../ui/table.js";
 import { CREATED, report, rowButton, stateBadge } from "./parts.js";
+import { showOciConfig } from "./public-key.js";
 
 /** @import {Column} from "../../ui/table.js" */
 /** @import {Identities, Key, KeyRights, Reach} from "./identities.js" */
@@ -56,10 +57,11 @@ function keyName(key) {
     h(
       "span",
       { class: "row access-names" },
-      h("code", {}, key.access_key),
+      h("code", {}, key.fingerprint || key.access_key),
       key.access_key === session().access_key && badge("This sign-in", "info"),
       key.administrator && badge("Administrator"),
       key.service_account && badge("Service account"),
+      key.fingerprint && badge("Public key"),
     ),
   ];
 }
@@ -86,7 +88,7 @@ function faint(text) {
 
 /** @type {(key: Row, place: Place) => import("../../lib/dom.js").Child} */
 function keyButtons(key, { identities, rights, shown }) {
-  const name = key.access_key;
+  const name = key.fingerprint || key.access_key;
   const user = key.user_name ?? undefined;
   const reaches = (/** @type {Reach} */ reach) => reach === "All" || (Boolean(reach) && key.service_account);
   /** @type {(verb: string, action: () => unknown, effect: string) => HTMLElement} */
@@ -106,7 +108,13 @@ function keyButtons(key, { identities, rights, shown }) {
     key.state === "active"
       ? reaches(rights.update) && asking("Disable", () => identities.setKeyState(key, false, user), until)
       : rights.update === "All" && rowButton("Enable", { name }, enable);
+  const settings = async () => {
+    const config = await identities.ociConfig(key, { account: key.account, user });
+    if (!config) throw new Error("The key was deleted meanwhile.");
+    showOciConfig(config);
+  };
   return [
+    key.fingerprint && rowButton("Settings", { name }, settings),
     !key.expired && toggle,
     reaches(rights.delete) && asking("Delete", () => identities.removeKey(key, user), "for good"),
   ];

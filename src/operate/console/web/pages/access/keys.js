@@ -15,6 +15,7 @@ import { shortName } from "./documents.js";
 import { isOwner, isPlainVisitor } from "./identities.js";
 import { keyTable } from "./key-table.js";
 import { createButton, ifIamAllows, listHead, MY_KEYS, muted } from "./parts.js";
+import { addPublicKey } from "./public-key.js";
 
 /** @import {View} from "../../ui/view.js" */
 /** @import {Identities} from "./identities.js" */
@@ -31,13 +32,14 @@ const NO_KEYS =
 /** @param {Identities} identities */
 export function keysPage(identities) {
   if (!session().mark) return [listHead(identities, isPlainVisitor() ? MY_KEYS : "Keys"), ownCards(identities)];
-  const actions = h("span");
+  const actions = h("span", { class: "row" });
   const load = () => admin("account/show", { account: identities.account || session().account_id });
   const render = (/** @type {import("./accounts.js").Account} */ account) => {
     const { element, shown } = allKeysCard(identities, identities.account ? account : undefined);
     const { display_name: name, administrator } = account;
     const create = () => createKey(identities, { kind: "account", name, administrator }).finally(() => shown.reload());
-    fill(actions, createButton("key", create));
+    const add = () => addPublicKey(identities, { kind: "account", name }).finally(() => shown.reload());
+    fill(actions, button("Add public key", add), createButton("key", create));
     return [element, accountCard(account)];
   };
   return [listHead(identities, "Keys", actions), view({ load, render })];
@@ -63,10 +65,11 @@ function ownCards(identities) {
  */
 export function keysCard(identities, owner) {
   const user_name = owner.kind === "user" ? owner.name : undefined;
-  const actions = h("span");
+  const actions = h("span", { class: "row" });
   // A key may exist although its answer was lost.
   const create = () => createKey(identities, owner).finally(() => void shown.reload());
   const creator = button("Create key", create, { icon: "plus" });
+  const adder = button("Add public key", () => addPublicKey(identities, owner).finally(() => void shown.reload()));
   const about = h("span", {}, TEXTS[owner.kind]);
   /** @type {View} */
   const shown = view({
@@ -74,6 +77,8 @@ export function keysCard(identities, owner) {
     render({ keys, rights }) {
       if (!rights.create) creator.remove();
       else if (!creator.isConnected) fill(actions, creator);
+      if (rights.create !== "All") adder.remove();
+      else if (!adder.isConnected) creator.before(adder);
       fill(about, rights.create === "ServiceAccounts" ? OF_MINIO : TEXTS[owner.kind]);
       const rows = keys.map((key) => ({ ...key, user_name }));
       return [

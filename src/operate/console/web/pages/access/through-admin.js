@@ -61,6 +61,15 @@ export function throughAdmin(account, inline) {
     keys: async (user) => ({ keys: (await call("key/list", { user })).keys, rights: adminKeyRights() }),
     createKey: (user, { name, expires } = {}) =>
       call("key/create", { user, name: name || undefined, expires: expires ?? session().key_expires ?? undefined }),
+    async addPublicKey(user, public_key, { name, expires }) {
+      const terms = { name: name || undefined, expires: expires ?? session().key_expires ?? undefined };
+      return (await call("key/add-public", { user, public_key, ...terms })).config;
+    },
+    async ociConfig({ fingerprint }, { account: owner = scope.account, user }) {
+      /** @type {{fingerprint: string, config: string}[]} */
+      const keys = (await call("key/list-public", { account: owner, user })).keys;
+      return keys.find((key) => key.fingerprint === fingerprint)?.config;
+    },
     setKeyState: ({ access_key }, isActive) =>
       admin("key/set-state", { access_key, state: isActive ? "active" : "disabled" }),
     removeKey: ({ access_key }) => admin("key/delete", { access_key }),

@@ -48,6 +48,12 @@ export function throughIam() {
     endSessions,
     keys,
     createKey,
+    addPublicKey,
+    async ociConfig({ access_key }, { user }) {
+      const entries = await members("ListAccessKeys", { ...EXTENDED, UserName: user });
+      const entry = entries.find((one) => text(one, "AccessKeyId") === access_key);
+      return entry && text(entry, "OciConfig");
+    },
     setKeyState: ({ access_key: AccessKeyId }, isActive, UserName) =>
       iam("UpdateAccessKey", { ...EXTENDED, UserName, AccessKeyId, Status: isActive ? "Active" : "Inactive" }),
     removeKey: (key, UserName) => iam("DeleteAccessKey", { ...EXTENDED, UserName, AccessKeyId: key.access_key }),
@@ -84,6 +90,7 @@ function keyOf(entry) {
     created: text(entry, "CreateDate"),
     name: text(entry, "Name"),
     service_account: text(entry, "ServiceAccount") === "true",
+    fingerprint: text(entry, "Fingerprint"),
     expires: text(entry, "Expiration"),
     expired: text(entry, "Expired") === "true",
     last_used: text(entry, "LastUsedDate"),
@@ -96,6 +103,18 @@ async function createKey(UserName, { name, expires } = {}) {
   const asked = { ...EXTENDED, UserName, Name: name, Expiration: expires ?? session().key_expires };
   const [entry] = all(await iam("CreateAccessKey", asked), "AccessKey");
   return { ...keyOf(entry), secret_key: text(entry, "SecretAccessKey") };
+}
+
+/** @type {Identities["addPublicKey"]} */
+async function addPublicKey(UserName, PublicKey, { name, expires }) {
+  const asked = { ...EXTENDED, UserName, PublicKey, Name: name, Expiration: expires ?? session().key_expires };
+  const [entry] = all(await iam("CreateAccessKey", asked), "AccessKey");
+  // Behind a load balancer, a gateway of an earlier release ignores the public key, and makes a key pair.
+  if (!keyOf(entry).fingerprint) {
+    await iam("DeleteAccessKey", { UserName, AccessKeyId: keyOf(entry).access_key });
+    throw new Error("A public key needs a finished upgrade of the cluster.");
+  }
+  return text(entry, "OciConfig");
 }
 
 /** @type {Identities["memberships"]} */
