@@ -38,7 +38,7 @@ pub use ids::{
     RegionNumber, RequestNumber, SessionId, ShardId, TierObjectId, UploadId,
 };
 pub use label::Label;
-pub use names::{BucketName, KEY_BYTES_MAX, NameError, ObjectKey};
+pub use names::{BUCKET_NAME_BYTES_MAX, BucketName, KEY_BYTES_MAX, NameError, ObjectKey, WIDE_BUCKET_NAME_RULE};
 pub use node_state::NodeState;
 pub use principal::{AccountId, CanonicalId};
 pub use role::Role;

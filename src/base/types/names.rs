@@ -6,6 +6,13 @@ use bytes::Bytes;
 
 use crate::record::{Field, FieldError, Reader, Writer};
 
+/// Longest bucket name in bytes. Swift and OCI allow 256, but tools use the name for a file, which may have 255.
+pub const BUCKET_NAME_BYTES_MAX: usize = 255;
+
+/// The rule of [`BucketName::parse`], for error messages.
+pub const WIDE_BUCKET_NAME_RULE: &str = "A bucket's name has 1 to 255 ASCII letters, digits, underscores, dots and \
+    hyphens, and begins with a letter, a digit or an underscore.";
+
 /// Longest object key in bytes (S3: `KeyTooLongError` above it).
 pub const KEY_BYTES_MAX: usize = 1_024;
 
@@ -22,13 +29,27 @@ pub enum NameError {
     KeyText,
 }
 
-/// A bucket name that follows the current AWS rules: 3 to 63 characters of `a-z0-9.-`, where each part between dots
-/// starts and ends with a letter or digit. IPv4 addresses and reserved prefixes or suffixes are not allowed.
+/// A bucket's name. A *narrow* name follows the rules of AWS. Any other name is *wide*, such as `Photos_segments`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct BucketName(String);
 
 impl BucketName {
+    /// Accepts narrow and wide names: see [`WIDE_BUCKET_NAME_RULE`].
     pub fn parse(text: &str) -> Result<Self, NameError> {
+        let good = (1..=BUCKET_NAME_BYTES_MAX).contains(&text.len())
+            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'-'))
+            && !text.starts_with(['.', '-']);
+        good.then(|| Self(text.to_owned())).ok_or(NameError::Bucket)
+    }
+
+    pub fn parse_narrow(text: &str) -> Result<Self, NameError> {
+        Self::parse(text).ok().filter(Self::is_narrow).ok_or(NameError::Bucket)
+    }
+
+    /// Returns whether the name follows the current rules of AWS: 3 to 63 characters of `a-z0-9.-`, where each part
+    /// between dots starts and ends with a letter or digit. IPv4 addresses and reserved prefixes or suffixes are wide.
+    pub fn is_narrow(&self) -> bool {
+        let text = self.as_str();
         let label = |label: &str| {
             let bytes = label.as_bytes();
             let edge = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
@@ -39,12 +60,11 @@ impl BucketName {
             || text.starts_with("sthree-")
             || text.starts_with("amzn-s3-demo-")
             || ["-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3"].iter().any(|end| text.ends_with(end));
-        let good = (3..=63).contains(&text.len())
+        (3..=63).contains(&text.len())
             && letters
             && text.split('.').all(label)
             && !reserved
-            && text.parse::<std::net::Ipv4Addr>().is_err();
-        good.then(|| Self(text.to_owned())).ok_or(NameError::Bucket)
+            && text.parse::<std::net::Ipv4Addr>().is_err()
     }
 
     pub fn as_str(&self) -> &str {
@@ -130,12 +150,12 @@ impl Field for ObjectKey {
 
 #[cfg(test)]
 mod tests {
-    use super::{BucketName, NameError, ObjectKey};
+    use super::{BUCKET_NAME_BYTES_MAX, BucketName, NameError, ObjectKey, WIDE_BUCKET_NAME_RULE};
 
     #[test]
-    fn bucket_names_follow_the_s3_rules() {
+    fn narrow_names_follow_the_s3_rules() {
         for name in ["abc", "my.bucket-1", "0ab", &"a".repeat(63)] {
-            assert!(BucketName::parse(name).is_ok(), "{name}");
+            assert!(BucketName::parse_narrow(name).is_ok(), "{name}");
         }
         for name in [
             "ab",
@@ -155,8 +175,20 @@ mod tests {
             "a/b",
             "日本語日本語",
         ] {
+            assert_eq!(BucketName::parse_narrow(name), Err(NameError::Bucket), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_wide_name_is_safe_in_paths_and_arns() {
+        let longest = "A".repeat(BUCKET_NAME_BYTES_MAX);
+        for name in ["a", "_", "MyBucket", "photos_segments", "a..b", "abc-", "192.168.5.4", &longest] {
+            assert!(BucketName::parse(name).is_ok_and(|name| !name.is_narrow()), "{name}");
+        }
+        for name in ["", ".", "..", ".a", "-a", "a b", "a/b", "a:b", "a*", "a?", "a$", "é", &format!("{longest}A")] {
             assert_eq!(BucketName::parse(name), Err(NameError::Bucket), "{name}");
         }
+        assert!(WIDE_BUCKET_NAME_RULE.contains(&format!(" {BUCKET_NAME_BYTES_MAX} ")));
     }
 
     #[test]

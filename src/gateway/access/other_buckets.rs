@@ -3,8 +3,8 @@
 
 use cairn_model::buckets::QualifiedName;
 use cairn_policy::{AccessedResource, Action, BucketAccess, BucketRef};
-use cairn_s3::S3Error;
 use cairn_s3::address::CopySource;
+use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketName};
 
 use super::authorised_bucket::{AuthorisedBucket, BucketRequirements, WhenFound};
@@ -48,7 +48,13 @@ pub(crate) async fn authorise_copy_source(
         freshness: DecidedWhenFound::FRESHNESS,
     };
     let name = requirements.name.clone();
-    AuthorisedBucket::find(exchange, requirements).await.inspect_err(|error| {
+    let found = AuthorisedBucket::find(exchange, requirements).await.map_err(|error| match error.code {
+        S3ErrorCode::InvalidBucketName => {
+            CopySource::invalid(&exchange.facts.head().header("x-amz-copy-source").unwrap_or_default())
+        }
+        _ => error,
+    });
+    found.inspect_err(|error| {
         if let Some(bucket) = exchange.gateway.buckets().cached(&name) {
             exchange.log_copy_source(&bucket, source, Err(error));
         }

@@ -3,7 +3,7 @@
 use cairn_model::buckets::QualifiedName;
 use cairn_runtime::Instant;
 use cairn_s3::S3Error;
-use cairn_s3::address::Namespace;
+use cairn_s3::address::{Namespace, invalid_bucket_name};
 use cairn_s3::cors::Preflight;
 use cairn_s3::operation::PreflightRequest;
 use cairn_s3::response::IntoResponse;
@@ -30,6 +30,9 @@ pub(crate) async fn serve_preflight(
     let default_origins = &gateway.settings().default_origins;
     if !default_origins.is_empty() && !bucket.as_ref().is_some_and(|bucket| bucket.has_cors_rules()) {
         return Ok(default_origins.preflight(&request.asked)?.into());
+    }
+    if bucket.is_none() && name.namespace == Namespace::shared() && !name.name.is_narrow() {
+        return Err(invalid_bucket_name(name.name.as_str()));
     }
     let bucket = bucket.ok_or_else(Preflight::without_bucket)?;
     let rules = bucket.cors().ok_or_else(Preflight::without_rules)?;

@@ -22,7 +22,7 @@ pub(super) async fn prefer_missing_bucket(incoming: &IncomingRequest<'_>, name: 
     let gateway = incoming.arrival.gateway;
     let head = incoming.arrival.head();
     let is_wrong_key = matches!(error.code, S3ErrorCode::InvalidAccessKeyId | S3ErrorCode::SignatureDoesNotMatch);
-    if head.dialect != Dialect::Oss || !is_wrong_key {
+    if head.dialect != Dialect::Oss || !is_wrong_key || !name.is_narrow() {
         return error;
     }
     let namespace = incoming.namespace.clone().unwrap_or_else(Namespace::shared);

@@ -108,6 +108,6 @@ mod tests {
 
     #[test]
     fn minio_mode_cannot_take_the_folder_for_a_bucket() {
-        assert!(BucketName::parse(AUTO_BACKUPS).is_err());
+        assert!(BucketName::parse_narrow(AUTO_BACKUPS).is_err());
     }
 }

@@ -138,6 +138,10 @@ impl Selection {
             };
             let (name, prefix) = (qualified(name, &account)?, checked_prefix(prefix)?);
             let bucket = find(&by.model, &name).await?;
+            // As with CreateBucket, only an account's own namespace gets new wide names.
+            if bucket.is_none() && account.row.namespace.is_empty() && !name.name.is_narrow() {
+                return Err(invalid_name(name.name.as_str()));
+            }
             if bucket.as_ref().is_some_and(|bucket| bucket.access.owner != account.id) {
                 return Err(AdminError::Refused(format!(
                     "the bucket '{}' belongs to another account: name its owner with --account, or another target",
@@ -247,9 +251,12 @@ fn split(path: &str) -> (&str, &str) {
 
 fn qualified(name: &str, account: &NamedAccount) -> Result<QualifiedName, AdminError> {
     let namespace = format!("{}:", account.row.namespace);
-    QualifiedName::parse(&format!("{namespace}{}", name.strip_prefix(&namespace).unwrap_or(name))).ok_or_else(|| {
-        AdminError::Invalid(format!("{name:?} is no valid name for a bucket of this account: name another target"))
-    })
+    QualifiedName::parse(&format!("{namespace}{}", name.strip_prefix(&namespace).unwrap_or(name)))
+        .ok_or_else(|| invalid_name(name))
+}
+
+fn invalid_name(name: &str) -> AdminError {
+    AdminError::Invalid(format!("{name:?} is no valid name for a bucket of this account: name another target"))
 }
 
 fn checked_prefix(prefix: &str) -> Result<String, AdminError> {

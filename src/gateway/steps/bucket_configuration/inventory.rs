@@ -1,6 +1,6 @@
 //! `?inventory`: a bucket has several configurations, each with an id. All are stored in one document.
 
-use cairn_catalog::format::OSS_INVENTORY_FORMAT;
+use cairn_catalog::format::{OSS_INVENTORY_FORMAT, WIDE_NAMES_FORMAT};
 use cairn_model::buckets::{Bucket, QualifiedName};
 use cairn_model::kms::KeyId;
 use cairn_policy::Action;
@@ -34,6 +34,9 @@ pub(crate) async fn change(
     let mut configuration = put.read_inventory(document)?;
     if configuration.id != id {
         return Err(S3Error::invalid_argument("id", id, "The id in the URL differs from the Id in the document."));
+    }
+    if !configuration.destination.arn.bucket.is_narrow() {
+        require_format(exchange, WIDE_NAMES_FORMAT, "A bucket name outside the rules of S3").await?;
     }
     if let Some(ReportEncryption::Kms(key)) = &configuration.destination.encryption {
         let owner = bucket.owner_number().await?.ok_or(S3ErrorCode::AccessDenied)?;

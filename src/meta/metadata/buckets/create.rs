@@ -2,9 +2,11 @@
 
 use bytes::Bytes;
 use cairn_catalog::command::{BucketScope, CreateBucket};
+use cairn_catalog::format::WIDE_NAMES_FORMAT;
+use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::BucketSettings;
 use cairn_runtime::{Instant, boxed};
-use cairn_types::{BucketId, BucketName, CanonicalId};
+use cairn_types::{BucketId, BucketName, CanonicalId, ShardId};
 
 use super::BucketLookup;
 use super::configure::record;
@@ -34,6 +36,10 @@ pub async fn create_bucket(
     new: NewBucket,
     deadline: Instant,
 ) -> Result<BucketScope, MetadataError> {
+    // A member of an earlier release would store a wide name, and never find it again.
+    if !new.name.is_narrow() && session.client().format(ShardId::ROOT, deadline).await?.format < WIDE_NAMES_FORMAT {
+        return Err(MetadataError::Refused(Refusal::FormatNotReached(WIDE_NAMES_FORMAT)));
+    }
     let create = CreateBucket {
         bucket: BucketId(session.client().context().entropy.u64().max(1)),
         name: new.name,

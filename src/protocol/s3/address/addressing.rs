@@ -2,7 +2,7 @@
 
 use cairn_types::BucketName;
 
-use super::resource::{RequestAddress, Resource, parse_bucket};
+use super::resource::{RequestAddress, Resource, parse_hosted_bucket};
 use super::{HostedBucket, KnownHost, Namespace, host_name, request_host};
 use crate::error::{S3Error, S3ErrorCode};
 use crate::head::RequestHead;
@@ -92,9 +92,9 @@ impl Addressing {
     /// signature covers this name, so authentication and routing must both get the name from this function.
     pub fn host_bucket(&self, head: &RequestHead<'_>) -> Result<Option<BucketName>, S3Error> {
         match head.known_host {
-            Some(KnownHost::Console) => Ok(None),
+            Some(KnownHost::Console | KnownHost::OtherApi) => Ok(None),
             Some(known) => known.bucket().map(|bucket| Some(bucket.name.clone())),
-            None => self.subdomain(&host_name(head)?).map(|bucket| parse_bucket(bucket.as_bytes())).transpose(),
+            None => self.subdomain(&host_name(head)?).map(parse_hosted_bucket).transpose(),
         }
     }
 
@@ -106,7 +106,7 @@ impl Addressing {
 
     /// Returns the bucket of a website's host: the part before a configured domain, or else the whole host.
     pub fn website_of(&self, host: &str) -> KnownHost {
-        match parse_bucket(self.subdomain(host).unwrap_or(host).as_bytes()) {
+        match parse_hosted_bucket(self.subdomain(host).unwrap_or(host)) {
             Ok(name) => KnownHost::Bucket(HostedBucket { namespace: Namespace::shared(), name, owner: None }),
             Err(_) => KnownHost::Vacant,
         }

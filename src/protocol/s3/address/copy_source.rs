@@ -36,9 +36,14 @@ impl CopySource {
         let (bucket, key) = decoded.split_at(slash);
         let key = key.get(1..).filter(|key| !key.is_empty()).ok_or_else(|| bad(text, "names no key"))?;
         let header_error =
-            |error: S3Error| if error.code == S3ErrorCode::AccessDenied { error } else { bad(text, "is invalid") };
+            |error: S3Error| if error.code == S3ErrorCode::AccessDenied { error } else { Self::invalid(text) };
         let (namespace, bucket) = parse_qualified(bucket).map_err(header_error)?;
         Ok(Self { namespace, bucket, key: parse_key(key.to_vec()).map_err(header_error)?, version_id })
+    }
+
+    /// Returns the error for a header whose bucket or key has an invalid name.
+    pub fn invalid(header: &str) -> S3Error {
+        bad(header, "is invalid")
     }
 }
 

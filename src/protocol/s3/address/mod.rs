@@ -24,4 +24,5 @@ pub use resource::{RequestAddress, Resource};
 pub(crate) use host::without_port;
 pub use percent::form_decode;
 pub(crate) use percent::{ESCAPED, check_escapes};
+pub use resource::invalid_bucket_name;
 pub(crate) use resource::{key_too_long, parse_bucket, parse_key};

@@ -63,10 +63,7 @@ pub(crate) fn parse_qualified(name: &[u8]) -> Result<(Option<Namespace>, BucketN
     };
     let (namespace, bucket) = name.split_at(colon);
     let parsed = std::str::from_utf8(namespace).ok().and_then(|text| Namespace::parse(text).ok());
-    let namespace = parsed.ok_or_else(|| {
-        let whole = String::from_utf8_lossy(name).into_owned();
-        S3Error::new(S3ErrorCode::InvalidBucketName).element("BucketName", whole)
-    })?;
+    let namespace = parsed.ok_or_else(|| invalid_bucket_name(&String::from_utf8_lossy(name)))?;
     Ok((Some(namespace), parse_bucket(bucket.get(1..).unwrap_or_default())?))
 }
 
@@ -76,8 +73,16 @@ pub(crate) fn parse_bucket(name: &[u8]) -> Result<BucketName, S3Error> {
     if RESERVED_PREFIXES.iter().any(|prefix| text.starts_with(prefix)) {
         return Err(S3ErrorCode::AccessDenied.into());
     }
-    BucketName::parse(&text)
-        .map_err(|_| S3Error::new(S3ErrorCode::InvalidBucketName).element("BucketName", text.into_owned()))
+    BucketName::parse(&text).map_err(|_| invalid_bucket_name(&text))
+}
+
+/// Checks the name of a bucket in a host. Hosts ignore case, so only a narrow name can stand there.
+pub(super) fn parse_hosted_bucket(name: &str) -> Result<BucketName, S3Error> {
+    Some(parse_bucket(name.as_bytes())?).filter(BucketName::is_narrow).ok_or_else(|| invalid_bucket_name(name))
+}
+
+pub fn invalid_bucket_name(name: &str) -> S3Error {
+    S3Error::new(S3ErrorCode::InvalidBucketName).element("BucketName", name)
 }
 
 /// Checks a decoded key.

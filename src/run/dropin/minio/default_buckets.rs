@@ -37,7 +37,7 @@ impl DefaultBuckets {
         let mut wanted = BTreeMap::new();
         for item in list.split([',', ';', ' ']).map(str::trim).filter(|item| !item.is_empty()) {
             let (name, access) = item.split_once(':').unwrap_or((item, "none"));
-            BucketName::parse(name).with_context(|| format!("{name:?} cannot be the name of a bucket"))?;
+            BucketName::parse_narrow(name).with_context(|| format!("{name:?} cannot be the name of a bucket"))?;
             let Ok(access) = Access::from_str(access, true) else {
                 bail!("{access:?} is not one of none, download, upload, public");
             };
@@ -60,7 +60,7 @@ impl DefaultBuckets {
             let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
             let is_own = OWN_NAMES.contains(&name.as_str());
             let counts = is_new || (!is_own && matches!(directories::first_file(&path), Ok(None)));
-            if !counts || !path.is_dir() || BucketName::parse(&name).is_err() {
+            if !counts || !path.is_dir() || BucketName::parse_narrow(&name).is_err() {
                 continue;
             }
             // Cairn needs names such as `metadata` for its own files, so remove such a folder before the server starts.

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cairn_catalog::command::{AddReader, RemoveReader, SetBucketDocument};
+use cairn_catalog::format::WIDE_NAMES_FORMAT;
 use cairn_catalog::query::{BucketFound, FindBucket};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketSettings, GapCause, ReaderId, VersioningMode};
@@ -15,7 +16,7 @@ use cairn_metadata::{MetadataClient, MetadataError, WriterSession, set_bucket_do
 use cairn_runtime::{Instant, OnExit};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::planted::Bug;
-use cairn_types::{BucketId, ConfigVersion, ErrorKind, HasKind};
+use cairn_types::{BucketId, BucketName, ConfigVersion, ErrorKind, HasKind, ShardId};
 use futures::future::try_join_all;
 
 use super::{DOCUMENT, Rules, UnreadableRules};
@@ -97,6 +98,19 @@ pub async fn change(
     }
 }
 
+/// Refuses a destination with a wide name during an upgrade. An earlier release could read none of the rules.
+async fn require_readable_names(
+    client: &MetadataClient,
+    rules: &Rules,
+    deadline: Instant,
+) -> Result<(), MetadataError> {
+    let has_wide_name = rules.rules.iter().any(|rule| BucketName::parse_narrow(&rule.destination.name).is_err());
+    if has_wide_name && client.format(ShardId::ROOT, deadline).await?.format < WIDE_NAMES_FORMAT {
+        return Err(MetadataError::Refused(Refusal::FormatNotReached(WIDE_NAMES_FORMAT)));
+    }
+    Ok(())
+}
+
 /// Replaces the rules of a bucket. Empty rules remove the document. When this function succeeds, the rules apply to
 /// every later write.
 ///
@@ -113,6 +127,7 @@ pub async fn store(
     let since = bucket.config_version.next();
     let backfills = rules.succeed(&earlier, since);
     rules.date_routes(&earlier, session.client().context().clock.wall());
+    require_readable_names(session.client(), &rules, deadline).await?;
     let routes = rules.routes();
     let mut marks = BTreeMap::new();
     // A cluster's recovery mark changes whenever its metadata is recovered. A reader with outdated marks causes a

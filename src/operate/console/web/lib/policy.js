@@ -1,6 +1,6 @@
 // The parts that the policies of buckets and of identities share.
 
-import { NAME_PATTERN, NAME_RULE } from "./bucket.js";
+import { WIDE_NAME_PATTERN, WIDE_NAME_RULE } from "./bucket.js";
 
 /** @typedef {Record<string, unknown>} Statement */
 
@@ -12,7 +12,7 @@ export const PRIVATE_ACL = { Action: ["s3:PutObjectAcl"], Condition: { StringEqu
 
 /** @param {string} bucket */
 export function bucketArn(bucket) {
-  if (!NAME_PATTERN.test(bucket)) throw new Error(`A bucket's name has ${NAME_RULE}.`);
+  if (!WIDE_NAME_PATTERN.test(bucket)) throw new Error(`A bucket's name has ${WIDE_NAME_RULE}.`);
   return `arn:aws:s3:::${bucket}`;
 }
 

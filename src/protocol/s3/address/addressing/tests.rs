@@ -60,7 +60,7 @@ fn a_path_may_name_the_namespace_of_its_bucket() {
     assert_eq!(address("/:bkt/k"), found(Some(""), "k"));
     assert_eq!(address("/team:bkt"), found(Some("team"), ""));
     assert_eq!(address("/team%3Abkt/k"), found(Some("team"), "k"));
-    for path in ["/Team:bkt", "/a.b:bkt", "/team:", "/team:b", "/a:b:bkt", "/team:BKT", "/:", "/%ff:bkt"] {
+    for path in ["/Team:bkt", "/a.b:bkt", "/team:", "/team:-b", "/a:b:bkt", "/team:B%20T", "/:", "/%ff:bkt"] {
         assert_eq!(address(path), Err(S3ErrorCode::InvalidBucketName), "{path}");
     }
     assert_eq!(address("/:cairn--meta/k"), Err(S3ErrorCode::AccessDenied));
@@ -104,10 +104,8 @@ fn bad_paths_have_exact_codes() {
         ("/bkt/%2e%2e/a", S3ErrorCode::InvalidURI),
         ("/bkt/a/../../b/c", S3ErrorCode::InvalidURI),
         ("/%zz/a", S3ErrorCode::InvalidURI),
-        ("/Bkt/a", S3ErrorCode::InvalidBucketName),
-        ("/b_t/a", S3ErrorCode::InvalidBucketName),
-        ("/ab", S3ErrorCode::InvalidBucketName),
-        ("/1.2.3.4", S3ErrorCode::InvalidBucketName),
+        ("/-bkt/a", S3ErrorCode::InvalidBucketName),
+        ("/b*t/a", S3ErrorCode::InvalidBucketName),
         ("/%ff%ff%ff", S3ErrorCode::InvalidBucketName),
         ("//a", S3ErrorCode::InvalidBucketName),
         ("/../etc", S3ErrorCode::InvalidBucketName),
@@ -124,6 +122,13 @@ fn bad_paths_have_exact_codes() {
 fn the_longest_key_has_1024_bytes_decoded() {
     let path = format!("/bkt/{}", "%41".repeat(1_024));
     assert!(resolve(AddressStyles::Both, "h", &path).is_ok());
+}
+
+#[test]
+fn a_wide_name_can_stand_only_in_the_path() {
+    let resource = resolve(AddressStyles::Both, "s3.test", "/My_Bucket/a").expect("a wide name");
+    assert_eq!(named(&resource), ("My_Bucket".to_owned(), "a".to_owned()));
+    assert!(resolve(AddressStyles::Both, "ab.s3.test", "/a").is_err());
 }
 
 #[test]

@@ -632,7 +632,7 @@ fn faulty_requests_have_exact_codes() {
         ("DELETE", "/bkt/k", &[("x-amz-bypass-governance-retention", "maybe")], S3ErrorCode::InvalidArgument),
         ("POST", "/bkt", &[("content-type", "multipart/form-data")], S3ErrorCode::MalformedPOSTRequest),
         ("GET", "/bkt", &[("x-amz-expected-bucket-owner", "me")], S3ErrorCode::InvalidBucketOwnerAWSAccountID),
-        ("GET", "/Bkt/k", NONE, S3ErrorCode::InvalidBucketName),
+        ("GET", "/-bkt/k", NONE, S3ErrorCode::InvalidBucketName),
         ("GET", "/.cairn/k", NONE, S3ErrorCode::AccessDenied),
         ("GET", "/bkt/%00", NONE, S3ErrorCode::InvalidURI),
     ] {
