@@ -102,6 +102,15 @@ def test_new_buckets_get_the_default_of_their_account(store, tenant):
     assert (show(tenant, new), show(tenant, f"{new}-later")) == ("/sandbox", "/")
 
 
+def test_the_default_for_swift_is_a_setting_of_its_own(tenant):
+    admin, name = tenant.account.admin, tenant.account.display_name
+    admin.call("account", "set-compartment", name, "/backups", "--swift")
+    shown = admin.call("account", "show", name)
+    assert (shown["swift_compartment"], shown.get("default_compartment")) == ("/backups", None)
+    tenant.s3.create_bucket(Bucket=f"{tenant.bucket}-s3")
+    assert show(tenant, f"{tenant.bucket}-s3") == "/"
+
+
 def test_a_bad_path_or_document_moves_nothing(tenant):
     move(tenant, longest := ("/" + "a" * 100) * 6)
     for path in ("", "a", "/a/", "//", "/a//b", "/a/..", "/a b", "/*", "/ä", "/a" * 7, "/" + "a" * 101):

@@ -2,12 +2,12 @@
 
 use cairn_model::buckets::{Freshness, QualifiedName};
 use cairn_policy::{AccessedResource, Action};
-use cairn_s3::operation::{ObjectRead, ResponseOverrides};
+use cairn_s3::operation::{NewCompartment, ObjectRead, ResponseOverrides};
 use cairn_s3::oss::process_settings::StyleInKey;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketName};
 
-use super::authorised_bucket::{AdmittedReply, AuthorisedBucket, BucketRequirements, KeyMeaning, WhenFound};
+use super::authorised_bucket::{AdmittedReply, AuthorisedBucket, BucketRequirements, KeyMeaning, WhenFound, look_up};
 use super::other_buckets::require_on_new_bucket;
 use super::right::{READ, Right, ServedIn};
 use super::ruling::require_on_resource;
@@ -159,7 +159,8 @@ impl Access for OnAccount {
     type Granted = ();
     type Reply<T> = Reply<T>;
 
-    async fn authorise(self, exchange: &Exchange, _: Option<AccountId>) -> Result<(), S3Error> {
+    async fn authorise(self, exchange: &Exchange, expected_owner: Option<AccountId>) -> Result<(), S3Error> {
+        require_addressed_account(exchange, expected_owner)?;
         require_on_resource(exchange, self.action, AccessedResource::OwnAccount)
     }
 
@@ -185,7 +186,8 @@ impl Access for OnBucketList {
     type Granted = Shown;
     type Reply<T> = Reply<T>;
 
-    async fn authorise(self, exchange: &Exchange, _: Option<AccountId>) -> Result<Shown, S3Error> {
+    async fn authorise(self, exchange: &Exchange, expected_owner: Option<AccountId>) -> Result<Shown, S3Error> {
+        require_addressed_account(exchange, expected_owner)?;
         match require_on_resource(exchange, self.action, AccessedResource::OwnAccount) {
             Err(_) if exchange.is_from_minio() => exchange.require_account().map(|_| Shown::Usable),
             decided => decided.map(|()| Shown::All),
@@ -202,13 +204,20 @@ impl Access for OnBucketList {
 pub(crate) struct OnNewBucket {
     pub(crate) bucket: BucketName,
     pub(crate) actions: Vec<Action>,
+    pub(crate) compartment: NewCompartment,
 }
 
 impl Access for OnNewBucket {
     type Granted = ();
     type Reply<T> = Reply<T>;
 
-    async fn authorise(self, exchange: &Exchange, _: Option<AccountId>) -> Result<(), S3Error> {
+    async fn authorise(self, exchange: &Exchange, expected_owner: Option<AccountId>) -> Result<(), S3Error> {
+        require_addressed_account(exchange, expected_owner)?;
+        if !exchange.accepts_new_name(&exchange.namespace, &self.bucket) {
+            // Such a name is invalid unless the bucket exists. Tools such as rclone create a bucket before each upload.
+            look_up(exchange, &qualify(exchange, self.bucket.clone()), exchange.began).await?;
+        }
+        let exchange = &exchange.creating_in(&self.compartment);
         // MinIO ignores `x-amz-object-ownership`, and has no name for its action.
         let is_free = |action: &Action| *action == Action::PutBucketOwnershipControls && exchange.is_from_minio();
         let mut needed = self.actions.into_iter().filter(|action| !is_free(action));
@@ -258,6 +267,15 @@ impl Access for OnArn {
     fn is_charged(granted: &Option<AuthorisedBucket>) -> bool {
         granted.as_ref().is_some_and(AuthorisedBucket::is_charged)
     }
+}
+
+/// Refuses a request of Swift or OCI whose URL names another account than the caller's. S3 ignores the expected owner
+/// in a request that uses no existing bucket.
+fn require_addressed_account(exchange: &Exchange, expected_owner: Option<AccountId>) -> Result<(), S3Error> {
+    if exchange.facts.head().is_of_other_api() {
+        exchange.require_own_account(expected_owner)?;
+    }
+    Ok(())
 }
 
 fn qualify(exchange: &Exchange, name: BucketName) -> QualifiedName {

@@ -357,7 +357,7 @@ pub(super) fn require_on_resource(
 ) -> Result<(), S3Error> {
     let mut values = values_of_request(exchange, action, exchange.namespace.as_str());
     if matches!(resource, AccessedResource::NewBucket(_)) {
-        values.new_compartment = exchange.caller.identity().map(|identity| identity.default_compartment());
+        values.new_compartment = exchange.new_compartment();
     }
     require_allowed(ask(exchange, resource, &values))
 }

@@ -1,10 +1,12 @@
 //! `PUT /bucket`: creates a bucket.
 
 use bytes::Bytes;
+use cairn_catalog::format::{CHOSEN_COMPARTMENT_FORMAT, WIDE_NAMES_FORMAT};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{BucketSettings, VersioningMode};
 use cairn_metadata::{MetadataError, NewBucket, record_configuration};
 use cairn_model::buckets::Freshness;
+use cairn_model::identity::Identity;
 use cairn_policy::{Acl, Action, BucketAccess, BucketRef};
 use cairn_replication::site::AcceptedSources;
 use cairn_s3::acl::RequestedAcl;
@@ -18,13 +20,13 @@ use cairn_types::{BucketId, BucketName};
 
 use super::Serve;
 use crate::access::{
-    Access, AuthorisedBucket, DecidedBeforeServing, OnNewBucket, Right, ServedIn, require_on_new_bucket,
-    retry_on_change,
+    Access, AuthorisedBucket, DecidedBeforeServing, OnNewBucket, Right, ServedIn, require_compartment_choice,
+    require_on_new_bucket, retry_on_change,
 };
 use crate::request::{Body, ConditionSource, Exchange, Reply, catalog_failed};
 use crate::steps::acl::ResolvedAcl;
 use crate::steps::bucket_configuration::{Change, actions, ownership, tagging};
-use crate::steps::format::require_lifecycle_format;
+use crate::steps::format::{require_format, require_lifecycle_format};
 
 impl Serve for CreateBucket {
     type Access = OnNewBucket;
@@ -39,7 +41,7 @@ impl Serve for CreateBucket {
             (self.encryption.is_some(), Action::PutEncryptionConfiguration),
         ];
         let actions = wanted.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, action)| action).collect();
-        OnNewBucket { bucket: self.bucket.clone(), actions }
+        OnNewBucket { bucket: self.bucket.clone(), actions, compartment: self.compartment.clone() }
     }
 
     async fn serve(self, exchange: &Exchange, (): &mut (), body: Body<'_>) -> Result<Reply<Self::Output>, S3Error> {
@@ -57,6 +59,10 @@ pub(crate) async fn create_bucket(
     if exchange.namespace != exchange.caller.namespace() {
         return Err(S3ErrorCode::AccessDenied.into());
     }
+    let exchange = &exchange.creating_in(&request.compartment);
+    if request.only_if_missing {
+        refuse_if_present(exchange, &request).await?;
+    }
     let configuration = request.configuration(document)?;
     if !exchange.gateway.settings().accepts_any_region() {
         configuration.check_region(exchange.gateway.settings().region())?;
@@ -72,6 +78,14 @@ pub(crate) async fn create_bucket(
     }
     let acl = ResolvedAcl::of(exchange, &request.acl).await?;
     acl.require_format_of_copy(exchange, &exchange.writer()).await?;
+    if !exchange.accepts_new_name(&exchange.namespace, &request.bucket) {
+        let existing = own_bucket(exchange, &request.bucket).await?.id();
+        create_again(exchange, &request, existing, &acl, class).await?;
+        return Ok(CreateBucketOutput { bucket: request.bucket });
+    }
+    if !request.bucket.is_narrow() {
+        require_format(exchange, WIDE_NAMES_FORMAT, "A bucket name outside the rules of S3").await?;
+    }
     let new = new_bucket(exchange, &request, &acl, &configuration).await?;
     let session = exchange.gateway.objects().session();
     match cairn_metadata::create_bucket(session, new, exchange.deadline).await {
@@ -84,6 +98,23 @@ pub(crate) async fn create_bucket(
     Ok(CreateBucketOutput { bucket: request.bucket })
 }
 
+/// Refuses an existing bucket without a write, because Swift's clients create their container before each upload. If
+/// some shard does not know the bucket yet, the first request to that shard tells it.
+async fn refuse_if_present(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
+    match own_bucket(exchange, &request.bucket).await {
+        Ok(bucket) if !bucket.configuration().is_closing => {
+            refuse_if_made_by_other_region(&bucket)?;
+            Err(already_owned(&request.bucket))
+        }
+        Err(error) if error.code != S3ErrorCode::NoSuchBucket => Err(error),
+        _ => Ok(()),
+    }
+}
+
+fn already_owned(name: &BucketName) -> S3Error {
+    S3Error::new(S3ErrorCode::BucketAlreadyOwnedByYou).element("BucketName", name.as_str())
+}
+
 /// Handles a request for a bucket that the caller already owns.
 async fn create_again(
     exchange: &Exchange,
@@ -92,9 +123,12 @@ async fn create_again(
     acl: &ResolvedAcl,
     class: StorageClass,
 ) -> Result<(), S3Error> {
-    refuse_if_made_by_other_region(exchange, request).await?;
+    match own_bucket(exchange, &request.bucket).await {
+        Err(error) if error.code == S3ErrorCode::NoSuchBucket => {}
+        found => refuse_if_made_by_other_region(&found?)?,
+    }
     if !request.is_repeatable_in(exchange.gateway.settings().region()) {
-        return Err(S3Error::new(S3ErrorCode::BucketAlreadyOwnedByYou).element("BucketName", request.bucket.as_str()));
+        return Err(already_owned(&request.bucket));
     }
     refuse_missing_guards(exchange, request, class).await?;
     // The earlier `CreateBucket` may have failed before every shard knew the bucket. Telling them again is harmless.
@@ -117,7 +151,7 @@ async fn new_bucket(
     if !acl.is_accepted_by(&access) {
         return Err(S3ErrorCode::InvalidBucketAclWithObjectOwnership.into());
     }
-    let compartment = exchange.caller.identity().map(|identity| identity.default_compartment().to_owned());
+    let compartment = exchange.new_compartment().map(str::to_owned);
     let acl = acl.for_bucket(exchange, &BucketAccess { compartment, ..access })?;
     if acl.as_ref().is_some_and(|acl| acl.grants_others(owner)) {
         require_on_new_bucket(exchange, Action::PutBucketAcl, &request.bucket)?;
@@ -129,6 +163,7 @@ async fn new_bucket(
         object_lock: request.object_lock,
         default_class: configuration.default_class,
         acl: acl.as_ref().map(Acl::encode),
+        compartment: chosen_compartment(exchange, &request.bucket).await?,
         ..BucketSettings::default()
     };
     Ok(NewBucket {
@@ -139,6 +174,16 @@ async fn new_bucket(
         settings,
         documents: first_documents(request, &configuration.tags),
     })
+}
+
+/// Returns the compartment that the request has chosen. With `None`, the root shard takes the account's default.
+async fn chosen_compartment(exchange: &Exchange, name: &BucketName) -> Result<Option<String>, S3Error> {
+    let chosen = exchange.facts.overrides.new_compartment.as_deref();
+    if exchange.new_compartment() != exchange.caller.identity().map(Identity::default_compartment) {
+        require_compartment_choice(exchange, name)?;
+        require_format(exchange, CHOSEN_COMPARTMENT_FORMAT, "Choosing the compartment of a new bucket").await?;
+    }
+    Ok(chosen.map(str::to_owned))
 }
 
 /// Returns the configuration documents of a new bucket. The ownership rule gets a document only if the client set a
@@ -162,16 +207,12 @@ fn first_documents(request: &CreateBucket, tags: &TagSet) -> Vec<(String, Bytes)
 ///
 /// Such a bucket belongs to the account `root`. If the request succeeded, an application with the root key pair would
 /// believe that it had created the bucket. It would not know that its objects are replicated.
-async fn refuse_if_made_by_other_region(exchange: &Exchange, request: &CreateBucket) -> Result<(), S3Error> {
-    let bucket = match own_bucket(exchange, &request.bucket).await {
-        Err(error) if error.code == S3ErrorCode::NoSuchBucket => return Ok(()),
-        found => found?,
-    };
+fn refuse_if_made_by_other_region(bucket: &AuthorisedBucket) -> Result<(), S3Error> {
     if !AcceptedSources::of_documents(&bucket.configuration().documents).has_creator() {
         return Ok(());
     }
     let message = "Another region has created this bucket. An administrator can adopt it with `replication accept`.";
-    Err(S3Error::with_message(S3ErrorCode::BucketAlreadyExists, message).element("BucketName", request.bucket.as_str()))
+    Err(S3Error::with_message(S3ErrorCode::BucketAlreadyExists, message).element("BucketName", bucket.name().as_str()))
 }
 
 /// Refuses the request if it asks for object lock, an ownership rule or an encryption that the existing bucket lacks.

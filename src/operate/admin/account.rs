@@ -1,7 +1,7 @@
 //! Operations on accounts.
 
 use cairn_catalog::command::{self, PutAccount, VersionCheck};
-use cairn_catalog::format::{COMPARTMENT_FORMAT, OSS_SIGNATURES_FORMAT};
+use cairn_catalog::format::OSS_SIGNATURES_FORMAT;
 use cairn_catalog::query::{self, NamedAccount};
 use cairn_catalog::rows::{AccountRow, AccountState, AliasKind};
 use cairn_iam::store::{KeyTerms, Transaction};
@@ -10,7 +10,7 @@ use cairn_model::admin::{
     NamespaceName, Perform,
 };
 use cairn_model::failover::{note_deletion, require_format_of_copy};
-use cairn_model::{set_account_block, unfinished_upgrade};
+use cairn_model::{DefaultCompartments, set_account_block, set_default_compartments, unfinished_upgrade};
 use cairn_runtime::boxed;
 use cairn_s3::configuration::Compartment;
 use cairn_types::s3::PublicAccessBlock;
@@ -85,6 +85,9 @@ pub struct SetDefaultCompartment {
     pub account: AccountReference,
     /// A path such as `/finance/eu`, or `/`.
     pub compartment: String,
+    /// Whether this is the default of Swift's API, instead of that of S3 and OSS. Absent means false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub swift: bool,
 }
 
 /// Says in which dialects an account signs with OSS's V1 and S3's version 2, which look alike.
@@ -144,6 +147,9 @@ pub struct AccountInfo {
     /// The compartment of new buckets. Absent means `/`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_compartment: Option<String>,
+    /// The compartment of the buckets that Swift's API creates. Absent means `/`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub swift_compartment: Option<String>,
     /// Applies to all buckets of the account, in addition to their own blocks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_access_block: Option<BlockSwitches>,
@@ -167,6 +173,7 @@ impl AccountInfo {
             email: row.email,
             namespace: (!row.namespace.is_empty()).then_some(row.namespace),
             default_compartment: row.default_compartment,
+            swift_compartment: row.swift_compartment,
             public_access_block: row.public_access_block.map(|block| BlockSwitches {
                 block_public_acls: block.block_public_acls,
                 ignore_public_acls: block.ignore_public_acls,
@@ -300,19 +307,21 @@ impl Perform for SetDefaultCompartment {
     type Answer = AccountInfo;
 
     fn about(&self) -> String {
-        format!("{}: compartment {:?}", Entity::Account(self.account.to_string()), self.compartment)
+        let purpose = if self.swift { " for Swift" } else { "" };
+        format!("{}: compartment {:?}{purpose}", Entity::Account(self.account.to_string()), self.compartment)
     }
 
     #[boxed]
     async fn perform(self, by: &Administrator) -> Result<AccountInfo, AdminError> {
         let compartment = Compartment::from_path(&self.compartment);
         let compartment = compartment.map_err(|error| AdminError::Invalid(error.message.to_string()))?;
-        if let Some(advice) = unfinished_upgrade(&by.model, COMPARTMENT_FORMAT).await? {
-            return Err(AdminError::NeedsUpgrade(format!("compartments need a finished upgrade. {advice}")));
-        }
-        let mut found = by.account_to_change(Some(&self.account)).await?;
-        found.row.default_compartment = compartment.into_stored();
-        replace(by, found, &self.account).await
+        let defaults = if self.swift {
+            DefaultCompartments { s3: None, swift: Some(compartment) }
+        } else {
+            DefaultCompartments { s3: Some(compartment), swift: None }
+        };
+        let found = by.account_to_change(Some(&self.account)).await?;
+        set_default_compartments(&by.model, &found.id, defaults).await.map(AccountInfo::of)
     }
 }
 

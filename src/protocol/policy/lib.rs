@@ -15,6 +15,7 @@
 mod acl;
 mod action;
 mod arn;
+mod compartment;
 mod condition;
 mod condition_key;
 mod context;
@@ -33,6 +34,7 @@ mod unique_id;
 pub use acl::{Acl, AclError, AclTarget};
 pub use action::{Action, ActionScope, ActionSet, VERSIONS, actions_matching, covers_action_name};
 pub use arn::BucketRef;
+pub use compartment::CompartmentChoice;
 pub use condition_key::{ConditionKey, Fact, KeyGroup};
 pub use context::{Connection, NoContext, RequestContext, Value, Values};
 pub use decide::{

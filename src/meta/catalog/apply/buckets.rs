@@ -8,7 +8,7 @@ use super::identity::check_account;
 use super::job::{forget_bucket, index_rules};
 use super::quota::check_new_bucket;
 use crate::command::{BucketScope, CreateBucket, FinishDeleteBucket, SetBucketDocument, SetBucketState};
-use crate::format::COMPARTMENT_FORMAT;
+use crate::format::{CHOSEN_COMPARTMENT_FORMAT, COMPARTMENT_FORMAT};
 use crate::keys::{
     account_key, bucket_document_key, bucket_key, bucket_name_key, deleted_bucket_key, owned_bucket_key, prefix_range,
 };
@@ -62,11 +62,13 @@ pub(super) fn create(draft: &mut Draft<'_>, command: &CreateBucket) -> Result<Bu
     Ok(changed(draft, command.bucket, version))
 }
 
-/// Adds the owner's default compartment. The shard does this, so that buckets made by a migration or for replication
-/// get the default too.
+/// Adds the owner's default compartment, unless the command names one. The shard does this, so that buckets made by a
+/// migration or for replication get the default too.
 fn first_settings(draft: &Draft<'_>, command: &CreateBucket) -> Result<BucketSettings, Halt> {
     let mut settings = command.settings.clone();
-    if draft.has_reached(COMPARTMENT_FORMAT)? {
+    if settings.compartment.is_some() && draft.has_reached(CHOSEN_COMPARTMENT_FORMAT)? {
+        settings.compartment.take_if(|path| path == "/");
+    } else if draft.has_reached(COMPARTMENT_FORMAT)? {
         let owner = draft.get::<AccountRow>(&account_key(&command.owner))?;
         settings.compartment = owner.and_then(|owner| owner.default_compartment);
     }

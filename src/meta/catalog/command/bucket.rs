@@ -27,6 +27,7 @@ record! {
         4 => pub owner: CanonicalId,
         /// Region that the bucket is created for.
         5 => pub region: String,
+        /// Without a compartment, the bucket gets its owner's default. Before format 3, it always does.
         6 => pub settings: BucketSettings,
         /// Name and content of each sub-resource (such as a policy) that the bucket starts with.
         7 => pub documents: Vec<(String, Bytes)>,

@@ -145,7 +145,7 @@ impl Resources {
         self.patterns.iter().map(|it| &it.pattern).chain(self.of_ram.iter().map(|resource| &resource.pattern))
     }
 
-    pub(super) fn has_variable(&self, test: &dyn Fn(&ConditionKey) -> bool) -> bool {
+    pub(crate) fn has_variable(&self, test: &dyn Fn(&ConditionKey) -> bool) -> bool {
         self.patterns.iter().any(|it| it.pattern.has_variable(test))
     }
 }

@@ -8,7 +8,7 @@ use super::arguments::RequestParameters;
 use super::routing::{Guarded, GuardedHeaders, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
 use crate::acl::RequestedAcl;
-use crate::configuration::parse_ownership_header;
+use crate::configuration::{Compartment, parse_ownership_header};
 use crate::dialect::Dialect;
 use crate::encryption::BucketEncryption;
 use crate::error::{S3Error, S3ErrorCode};
@@ -32,7 +32,18 @@ pub struct CreateBucket {
     tags: TagSet,
     /// The default encryption, which only OSS's headers can name.
     pub encryption: Option<BucketEncryption>,
+    pub compartment: NewCompartment,
+    /// Whether a bucket that the caller already owns gives `BucketAlreadyOwnedByYou`, and stays as it is.
+    pub only_if_missing: bool,
     dialect: Dialect,
+}
+
+/// The compartment of a new bucket.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum NewCompartment {
+    DefaultForS3,
+    DefaultForSwift,
+    Named(Compartment),
 }
 
 impl S3Operation for CreateBucket {
@@ -57,6 +68,8 @@ impl S3Operation for CreateBucket {
             acl: RequestedAcl::of_new_bucket(request.headers)?,
             object_lock: object_lock(request)?,
             tags: header_tags(request)?,
+            compartment: NewCompartment::DefaultForS3,
+            only_if_missing: false,
             dialect: request.dialect(),
         })
     }
@@ -89,7 +102,7 @@ impl CreateBucket {
 
     /// Returns whether the request succeeds for a bucket that the caller already owns.
     pub fn is_repeatable_in(&self, region: &str) -> bool {
-        self.dialect == Dialect::Oss || region == "us-east-1"
+        !self.only_if_missing && (self.dialect == Dialect::Oss || region == "us-east-1")
     }
 
     /// Returns whether a repeated request replaces the bucket's ACL. In S3 it does so even if it names no ACL.

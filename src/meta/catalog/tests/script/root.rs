@@ -113,6 +113,10 @@ pub(crate) fn of_buckets(words: &Words<'_>) -> CommandBody {
                 .then(|| ("tagging".to_owned(), words.bytes("tagging")))
                 .into_iter()
                 .collect(),
+            settings: BucketSettings {
+                compartment: words.text("compartment").map(str::to_owned),
+                ..BucketSettings::default()
+            },
             ..CreateBucket::default()
         })),
         "document" => CommandBody::SetBucketDocument(Box::new(SetBucketDocument {
@@ -165,6 +169,7 @@ pub(crate) fn of_identities(words: &Words<'_>) -> CommandBody {
                 user: words.text("user").unwrap_or("").into(),
                 state: if words.has("inactive") { AccessKeyState::Inactive } else { AccessKeyState::Active },
                 expires: words.number("expires").map(UnixMillis),
+                public_key: words.has("public").then(|| words.bytes("public")),
                 ..AccessKeyRow::default()
             },
             ..PutAccessKey::default()
