@@ -6,6 +6,8 @@
 //! readable.
 
 mod block;
+mod document;
+mod row;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,6 +24,8 @@ use cairn_types::{AccountId, CanonicalId, HasKind};
 use parking_lot::RwLock;
 
 pub use self::block::set_account_block;
+pub use self::document::AccountDocument;
+pub use self::row::{DefaultCompartments, set_default_compartments};
 use crate::buckets::Bucket;
 use crate::limits::{
     ACCOUNTS_KEPT_MAX, IDENTITY_FIRST_WAIT_MAX, IDENTITY_FRESH_MAX, IDENTITY_REFRESH, IDENTITY_STALE_MAX,

@@ -61,15 +61,19 @@ pub mod rates;
 mod replication_host;
 mod settings;
 mod single_key;
+pub mod temp_url;
 mod upgrade;
 pub mod usage;
+pub mod user_metadata;
 
 pub use account_names::{AccountNames, KnownAccount};
-pub use accounts::{AccountStanding, Accounts, set_account_block};
+pub use accounts::{
+    AccountDocument, AccountStanding, Accounts, DefaultCompartments, set_account_block, set_default_compartments,
+};
 pub use cluster_key::{ClusterKey, SecretOwner, UnreadableSecret, WrongClusterKey};
 pub use generic_error::{Chain, log_and_convert};
 pub use model::{Components, MakeLink, Model};
 pub use policy_format::{refusal_by_format, require_format_of_part};
-pub use settings::{EncryptAll, InsecureSseC, MinioRules, ModelSettings};
+pub use settings::{EncryptAll, MinioRules, ModelSettings, PlainHttp};
 pub use single_key::{ClusterKeyError, SingleKey};
 pub use upgrade::unfinished_upgrade;

@@ -31,8 +31,8 @@ use cairn_catalog::query::{BodyRange, LookupTarget};
 use cairn_imports::through::{Lookup, Overlay};
 use cairn_objects::{BucketView, ObjectError, Objects, OpenVersion, ReadRequest};
 use cairn_policy::{Action, BucketAccess};
+use cairn_s3::S3Error;
 use cairn_s3::configuration::Payer;
-use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{AccountId, BucketId, BucketName, ObjectKey, UnixMillis, VersionId};
 use futures::future::BoxFuture;
 
@@ -40,7 +40,9 @@ pub(crate) use self::before_serving::{BeforeServing, CheckedVersion};
 pub(crate) use self::condition_values::storage_headers;
 pub(crate) use self::retry::retry_on_change;
 pub(super) use self::when_found::KeyMeaning;
-pub(crate) use self::when_found::{Admitted, AdmittedReply, Symlinks, WhenFound};
+pub(crate) use self::when_found::{
+    Admitted, AdmittedReply, NamedBy, SegmentFinder, Symlinks, WhenFound, too_intricate,
+};
 use cairn_model::buckets::{Bucket, Freshness, Moment, QualifiedName};
 
 use super::missing_object::{marker_error, name_missing_key};
@@ -247,8 +249,12 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
     /// Returns whether a caller who may set the bucket's ACL may also open the objects with it. `s3:PutBucketAcl` and
     /// `WRITE_ACP` give no access to objects, but `oss:PutBucketAcl` does. So does the right to set the policy.
     pub(crate) fn may_open_objects(&self) -> bool {
-        is_allowed_by_ram(&self.exchange, &self.bucket, Action::PutBucketAcl)
-            || self.check_rights(&[Right::on_bucket(Action::PutBucketPolicy)], &TargetState::Absent).is_ok()
+        is_allowed_by_ram(&self.exchange, &self.bucket, Action::PutBucketAcl) || self.allows(Action::PutBucketPolicy)
+    }
+
+    /// Returns whether the caller may do `action` on the bucket itself, as it was last looked up.
+    pub(crate) fn allows(&self, action: Action) -> bool {
+        self.check_rights(&[Right::on_bucket(action)], &TargetState::Absent).is_ok()
     }
 
     /// Checks `rights` against the object's `state`, under the configuration that was last looked up.
@@ -336,5 +342,5 @@ async fn find_bucket(exchange: &Exchange, name: &QualifiedName, since: Moment) -
     let hosted = hosted.filter(|hosted| hosted.name == name.name && hosted.namespace == name.namespace);
     let found = found.filter(|bucket| hosted.is_none_or(|hosted| hosted.accepts(&bucket.access.owner)));
     let found = found.inspect(|bucket| exchange.note_bucket(bucket));
-    found.ok_or_else(|| S3Error::new(S3ErrorCode::NoSuchBucket).element("BucketName", name.name.as_str()))
+    found.ok_or_else(|| exchange.missing_bucket(name))
 }

@@ -24,6 +24,7 @@ mod forecast;
 mod kinds;
 mod minio;
 mod missing_object;
+mod new_bucket;
 mod operation_keys;
 mod originals;
 mod other_buckets;
@@ -35,8 +36,8 @@ mod ruling;
 mod settings;
 
 pub(crate) use authorised_bucket::{
-    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, Symlinks, WhenFound, look_up, retry_on_change,
-    storage_headers,
+    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, NamedBy, SegmentFinder, Symlinks, WhenFound, look_up,
+    retry_on_change, storage_headers, too_intricate,
 };
 pub(crate) use cairn_model::buckets::is_private_replica;
 pub(crate) use conditions::setting_headers;
@@ -46,6 +47,7 @@ pub(crate) use kinds::{
 };
 pub(crate) use minio::is_visible;
 pub(crate) use missing_object::name_missing_key;
+pub(crate) use new_bucket::require_compartment_choice;
 pub(crate) use operation_keys::{NO_KEYS, condition_keys_of};
 pub(crate) use other_buckets::{authorise_copy_source, require_on_all_keys, require_on_new_bucket};
 pub(crate) use other_region::require_configurable;

@@ -121,7 +121,7 @@ fn row_of(operation: &Operation) -> OperationKeys {
         Operation::ListBuckets(_) => keys(&[Action::ListAllMyBuckets], &[Prefix]),
 
         Operation::CreateBucket(_) => keys(NEW_BUCKET, &[Acl, Ownership]),
-        Operation::PutBucketAcl(_) => keys(&[Action::PutBucketAcl], &[Acl]),
+        Operation::PutBucketAcl(_) | Operation::UpdateBucket(_) => keys(&[Action::PutBucketAcl], &[Acl]),
 
         Operation::AbortMultipartUpload(_)
         | Operation::GetPart(_)
@@ -138,6 +138,9 @@ fn row_of(operation: &Operation) -> OperationKeys {
         | Operation::DeleteBucket(_)
         | Operation::GetBucketInfo(_)
         | Operation::GetBucketStat(_)
+        | Operation::DescribeBucket(_)
+        | Operation::DescribeAccount(_)
+        | Operation::UpdateAccount(_)
         | Operation::DescribeRegions(_)
         | Operation::GetBucketLocation(_)
         | Operation::GetBucketAcl(_)

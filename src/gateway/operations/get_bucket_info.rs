@@ -36,6 +36,7 @@ impl Serve for GetBucketInfo {
                 created: bucket.created,
                 region: bucket.region.clone(),
                 default_class: bucket.settings.default_class,
+                details: None,
             },
             endpoint: exchange.endpoint()?,
             owner: Owners::one(exchange, &bucket.access.owner).await,

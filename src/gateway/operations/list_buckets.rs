@@ -3,17 +3,20 @@
 use cairn_catalog::query::{self, BucketPage, ListedBucket};
 use cairn_metadata::Route;
 use cairn_model::buckets::Freshness;
-use cairn_model::limits::BUCKETS_PER_QUERY;
+use cairn_model::limits::{BUCKETS_PER_QUERY, STORAGE_QUERIES_IN_FLIGHT};
 use cairn_policy::Action;
-use cairn_s3::operation::{BucketEntry, ListBuckets, ListBucketsOutput, PageStart};
+use cairn_s3::configuration::Compartment;
+use cairn_s3::operation::{BucketDetails, BucketEntry, BucketVersion, ListBuckets, ListBucketsOutput, PageStart};
 use cairn_s3::oss::bucket_filter::TagFilter;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::BucketName;
+use futures::{StreamExt, TryStreamExt, stream};
 
 use super::Serve;
 use crate::access::{Access, DecidedBeforeServing, OnBucketList, Right, ServedIn, Shown, is_visible};
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply, catalog_failed};
 use crate::steps::bucket_configuration::tagging;
+use crate::steps::contents::contents_of;
 
 impl Serve for ListBuckets {
     type Access = OnBucketList;
@@ -32,7 +35,13 @@ impl Serve for ListBuckets {
             return Err(S3ErrorCode::AccessDenied.into());
         }
         let is_truncated = found.len() > max;
-        let buckets = found.into_iter().take(max).map(entry).collect();
+        let listed = found.into_iter().take(max);
+        let buckets = if self.with_details {
+            let entries = stream::iter(listed).map(|listed| detailed_entry(exchange, listed));
+            entries.buffered(STORAGE_QUERIES_IN_FLIGHT).try_collect().await?
+        } else {
+            listed.map(entry).collect()
+        };
         let (caller, _) = exchange.require_account()?;
         let owner = Owners::one(exchange, caller).await;
         Ok(ListBucketsOutput { request: self, owner, endpoint: exchange.endpoint()?, buckets, is_truncated }.into())
@@ -82,7 +91,14 @@ async fn has_tags(exchange: &Exchange, bucket: &BucketName, filter: Option<&TagF
     };
     match Box::pin(access.authorise(exchange, None)).await {
         Ok(bucket) => Ok(filter.matches(&tagging::pairs(bucket.configuration())?)),
-        Err(error) if matches!(error.code, S3ErrorCode::AccessDenied | S3ErrorCode::NoSuchBucket) => Ok(false),
+        Err(error)
+            if matches!(
+                error.code,
+                S3ErrorCode::AccessDenied | S3ErrorCode::NoSuchBucket | S3ErrorCode::InvalidBucketName
+            ) =>
+        {
+            Ok(false)
+        }
         Err(error) => Err(error),
     }
 }
@@ -115,5 +131,15 @@ fn entry(listed: ListedBucket) -> BucketEntry {
         created: listed.row.created,
         region: listed.row.region,
         default_class: listed.row.settings.default_class,
+        details: None,
     }
+}
+
+async fn detailed_entry(exchange: &Exchange, listed: ListedBucket) -> Result<BucketEntry, S3Error> {
+    let details = BucketDetails {
+        contents: contents_of(exchange, listed.bucket).await?,
+        compartment: Compartment::from_stored(listed.row.settings.compartment.clone()),
+        version: BucketVersion { bucket: listed.bucket, configuration: listed.row.config_version },
+    };
+    Ok(BucketEntry { details: Some(details), ..entry(listed) })
 }

@@ -4,6 +4,8 @@ use cairn_model::buckets::Freshness;
 use cairn_policy::Action;
 use cairn_s3::RequestHead;
 use cairn_s3::address::Addressing;
+use cairn_s3::configuration::Compartment;
+use cairn_s3::operation::{DescribeAccount, DescribeBucket, KeyChange, MetadataChange, UpdateAccount, UpdateBucket};
 use cairn_s3::operation::{Operation, PostObject, PreflightRequest, S3Request, Sts};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
@@ -151,6 +153,38 @@ fn each_operation_needs_the_actions_that_policies_name() {
     for (method, target, headers, wanted) in cases {
         assert_eq!(&actions(&operation(method, target, headers)), wanted, "{method} {target}");
     }
+}
+
+#[test]
+fn each_part_of_an_update_needs_its_own_action() {
+    let bucket = |update: UpdateBucket| actions(&Operation::UpdateBucket(update));
+    let metadata = MetadataChange::Replace(Vec::new());
+    let keys = [None, Some(KeyChange::Remove)];
+    assert_eq!(bucket(UpdateBucket::default()), ["ListBucket"]);
+    assert_eq!(bucket(UpdateBucket { metadata: metadata.clone(), ..UpdateBucket::default() }), ["PutBucketTagging"]);
+    let update = UpdateBucket { temp_url_keys: keys.clone(), referers: Some(Default::default()), ..Default::default() };
+    assert_eq!(
+        needs_of(&Operation::UpdateBucket(update)).actions,
+        [Action::PutBucketTagging, Action::PutBucketReferer]
+    );
+
+    let account = |update: UpdateAccount| actions(&Operation::UpdateAccount(update));
+    assert_eq!(account(UpdateAccount::default()), ["ListAllMyBuckets"]);
+    for update in [
+        UpdateAccount { metadata, ..UpdateAccount::default() },
+        UpdateAccount { temp_url_keys: keys, ..UpdateAccount::default() },
+        UpdateAccount { swift_compartment: Some(Compartment::from_stored(None)), ..UpdateAccount::default() },
+    ] {
+        assert_eq!(account(update), ["PutAccountPublicAccessBlock"]);
+    }
+}
+
+#[test]
+fn a_description_needs_the_right_to_list() {
+    let describe = Operation::DescribeBucket(DescribeBucket { bucket: Default::default() });
+    assert_eq!(actions(&describe), ["ListBucket"]);
+    assert_eq!(checks_of(&describe), (Decided::BeforeServing, Freshness::Current));
+    assert_eq!(actions(&Operation::DescribeAccount(DescribeAccount)), ["ListAllMyBuckets"]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use cairn_s3::auth::SignatureFacts;
 use cairn_s3::lock::LegalHold;
 use cairn_s3::tagging::TagSet;
 use cairn_types::s3::Retention;
-use cairn_types::{ObjectKey, UnixMillis};
+use cairn_types::{BucketName, ObjectKey, UnixMillis};
 use http::HeaderMap;
 use http::request::Parts;
 
@@ -77,6 +77,10 @@ pub(crate) struct ConditionOverrides {
     pub(crate) stored_headers: Vec<(&'static str, String)>,
     /// Replaces the key in `x-amz-copy-source`: the target, if that header names a symlink.
     pub(crate) source_key: Option<ObjectKey>,
+    /// Replaces the account's default as the compartment of a new bucket.
+    pub(crate) new_compartment: Option<Box<str>>,
+    /// Replaces the bucket in `x-amz-copy-source`: that of a segment, if that header names a large object.
+    pub(crate) source_bucket: Option<BucketName>,
     /// The settings of the upload that the request continues. `None` until a decision needs them.
     pub(crate) upload: Option<Arc<UploadValues>>,
     /// The stored object whose settings are in `stored_headers` or `upload`, if the headers that led to these settings

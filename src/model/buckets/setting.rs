@@ -15,6 +15,7 @@ use cairn_s3::operation::BucketConfiguration;
 use cairn_s3::replication::Switch;
 
 use super::Bucket;
+use crate::temp_url;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BucketSetting {
@@ -23,6 +24,8 @@ pub enum BucketSetting {
     Source,
     /// A quota that was set in this region only.
     LocalQuota,
+    /// The keys for temporary URLs, which are sealed with the key of this cluster.
+    TempUrlKeys,
 }
 
 /// The part of a bucket that a failover does not bring to the other region.
@@ -44,6 +47,10 @@ impl LeftBehind {
             }
             BucketSetting::Source => SourceKind::of(documents).map(Self::Objects),
             BucketSetting::LocalQuota => settings.local_quota.is_some().then_some(Self::Configuration("quota")),
+            BucketSetting::TempUrlKeys => {
+                let is_set = documents.iter().any(|(name, _)| name == temp_url::DOCUMENT);
+                is_set.then_some(Self::Configuration(temp_url::DOCUMENT))
+            }
         };
         BucketSetting::all().filter_map(ask).collect()
     }
@@ -51,7 +58,11 @@ impl LeftBehind {
 
 impl BucketSetting {
     pub fn all() -> impl Iterator<Item = Self> {
-        BucketConfiguration::ALL.iter().copied().map(Self::Configuration).chain([Self::Source, Self::LocalQuota])
+        BucketConfiguration::ALL.iter().copied().map(Self::Configuration).chain([
+            Self::Source,
+            Self::LocalQuota,
+            Self::TempUrlKeys,
+        ])
     }
 
     pub fn name(self) -> &'static str {
@@ -59,6 +70,7 @@ impl BucketSetting {
             Self::Configuration(kind) => kind.parameter(),
             Self::Source => "source",
             Self::LocalQuota => "quota",
+            Self::TempUrlKeys => temp_url::DOCUMENT,
         }
     }
 
@@ -67,7 +79,7 @@ impl BucketSetting {
         match self {
             Self::Configuration(kind) => steps_of_configuration(kind, bucket, regions),
             Self::Source => step_of_source(bucket).into_iter().collect(),
-            Self::LocalQuota => Vec::new(),
+            Self::LocalQuota | Self::TempUrlKeys => Vec::new(),
         }
     }
 }

@@ -45,6 +45,14 @@ pub const OSS_KEY_BYTES_MAX: usize = 1_023;
 pub const OSS_LIST_ENTRIES_DEFAULT: u32 = 100;
 /// OSS's range of `x-oss-traffic-limit`, in bits per second: 100 KiB to 100 MiB.
 pub const OSS_TRAFFIC_LIMITS: std::ops::RangeInclusive<u64> = 819_200..=838_860_800;
+/// Items in the user metadata of a bucket or an account. This and the next three limits are Swift's.
+pub const METADATA_ITEMS_MAX: usize = 90;
+/// Longest name of such an item.
+pub const METADATA_NAME_BYTES_MAX: usize = 128;
+/// Longest value of such an item, and longest key for temporary URLs.
+pub const METADATA_VALUE_BYTES_MAX: usize = 256;
+/// Total size of the names and values of these items.
+pub const METADATA_TOTAL_BYTES_MAX: usize = 4 * KIB as usize;
 /// OSS's limit for user metadata. Client-side encryption keeps its wrapped keys there.
 pub const OSS_USER_METADATA_BYTES_MAX: usize = 8 * KIB as usize;
 /// All headers of an OSS request: its metadata, and as much again for a token, a callback and the rest.
@@ -237,6 +245,17 @@ pub const TRAILER_BYTES_MAX: usize = 4_096;
 const _: () = assert!(DELETE_OBJECTS_BODY_BYTES_MAX > DELETE_OBJECTS_MAX * (cairn_types::KEY_BYTES_MAX + 64));
 const _: () = assert!(USER_METADATA_BYTES_MAX < HEADER_SECTION_BYTES_MAX);
 const _: () = assert!(POLICY_BYTES_MAX < CONFIGURATION_BODY_BYTES_MAX);
+
+/// Ranges in one GET, as in Swift. S3 and OSS take only one.
+pub const RANGES_MAX: usize = 50;
+/// Objects that one static manifest names, as in Swift.
+pub const STATIC_SEGMENTS_MAX: usize = 1_000;
+/// Size of a static manifest in bytes, as in Swift.
+pub const MANIFEST_BYTES_MAX: usize = 8 << 20;
+/// JSON values in a stored manifest: 8 for each object, and 2 for each piece of data.
+pub const MANIFEST_VALUES_MAX: usize = 50_000;
+/// Names and values of the user metadata that a merge leaves, in bytes, as in Swift.
+pub const MERGED_METADATA_BYTES_MAX: usize = 4_096;
 
 /// Notification rules of one bucket, as on AWS.
 pub const NOTIFICATION_RULES_MAX: usize = 100;

@@ -1,8 +1,12 @@
-//! The `?referer` document of a bucket: the pages that may link to its objects. Only OSS has this document.
+//! The `?referer` document of a bucket: the pages that may link to its objects. Only OSS has this document. Swift reads
+//! and writes it as lists of hosts.
+
+mod hosts;
 
 use http::HeaderMap;
 use http::header::REFERER;
 
+pub use self::hosts::RefererHosts;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::limits::{REFERER_BYTES_MAX, REFERER_LISTS_BYTES_MAX};
 use crate::xml::{Element, Shape};

@@ -9,11 +9,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cairn_catalog::command::SetBucketDocument;
-use cairn_catalog::format::EVENTS_FORMAT;
+use cairn_catalog::format::{EVENTS_FORMAT, USER_METADATA_FORMAT};
 use cairn_catalog::rows::{BucketAddress, BucketSettings, Quota, QuotaHolder, VersioningMode};
 use cairn_metadata::{quota, set_bucket_document};
 use cairn_model::buckets::Bucket;
 use cairn_model::failover::COPY_DOCUMENT;
+use cairn_model::user_metadata;
 use cairn_replication::homes::WRITER_DOCUMENT;
 use cairn_replication::rules::Rules;
 use cairn_replication::site::LocalBucket;
@@ -48,6 +49,12 @@ const CARRIED_LATER: [BucketConfiguration; 8] = [
     BucketConfiguration::Style,
 ];
 
+/// Returns the names of all documents that are copied, in the order of copying. The keys for temporary URLs stay
+/// behind, because they are sealed with the key of this cluster.
+fn carried_names() -> impl Iterator<Item = &'static str> {
+    CARRIED.into_iter().chain(CARRIED_LATER).map(BucketConfiguration::parameter).chain([user_metadata::DOCUMENT])
+}
+
 record! {
     /// The part of a bucket's configuration that is copied to the other region.
     pub struct BucketImage {
@@ -59,7 +66,7 @@ record! {
 
 impl BucketImage {
     pub(super) fn of(settings: &BucketSettings, documents: &[(String, Bytes)]) -> Self {
-        let travels = |name: &str| CARRIED.iter().chain(&CARRIED_LATER).any(|kind| kind.parameter() == name);
+        let travels = |name: &str| carried_names().any(|carried| carried == name);
         Self {
             settings: BucketSettings { versioning: VersioningMode::default(), local_quota: None, ..settings.clone() },
             documents: documents.iter().filter(|(name, _)| travels(name)).cloned().collect(),
@@ -139,6 +146,9 @@ impl PeerRegion {
             if needs_format && self.own_format().await? < EVENTS_FORMAT {
                 continue;
             }
+            if change.sub_resource == user_metadata::DOCUMENT && self.own_format().await? < USER_METADATA_FORMAT {
+                continue;
+            }
             let new_quota = change.settings.as_ref().map(Quota::of_bucket);
             let change = SetBucketDocument { bucket: bucket.view.id, expected, ..change };
             let session = self.model.objects().session();
@@ -153,7 +163,7 @@ impl PeerRegion {
 
 fn changes_towards(bucket: &LocalBucket, wanted: &BucketImage) -> Vec<SetBucketDocument> {
     let mut changes = Vec::new();
-    for name in CARRIED.into_iter().chain(CARRIED_LATER).map(BucketConfiguration::parameter) {
+    for name in carried_names() {
         if wanted.documents.get(name) != bucket.document(name) {
             changes.push(document_change(name, wanted.documents.get(name).cloned()));
         }

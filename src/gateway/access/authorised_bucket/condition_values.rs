@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cairn_catalog::query::{BodyRange, LookupTarget, PartTarget};
 use cairn_catalog::rows::{Encryption, EncryptionMode, ObjectMeta, UploadOrigin};
 use cairn_objects::{ObjectError, ReadRequest};
-use cairn_policy::BucketAccess;
+use cairn_policy::{Action, BucketAccess};
 use cairn_runtime::boxed;
 use cairn_s3::condition::ETagMatch;
 use cairn_s3::encryption::RequestedEncryption;
@@ -15,7 +15,7 @@ use cairn_s3::lock::LegalHold;
 use cairn_s3::operation::DeleteTarget;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::{CannedAcl, Retention, StorageClass};
-use cairn_types::{ObjectKey, UnixMillis, UploadId};
+use cairn_types::{BucketName, ObjectKey, UnixMillis, UploadId};
 
 use super::{Admitted, AuthorisedBucket};
 use crate::access::conditions::{KMS_KEY_HEADER, LEGAL_HOLD_HEADER, LOCK_MODE_HEADER, RETAIN_UNTIL_HEADER};
@@ -55,18 +55,33 @@ impl AuthorisedBucket {
         with_etag.authorised_for(rights).await
     }
 
-    /// If a copy has reached `source` through a symlink, checks the copy's rights as if it had named the target.
+    /// If a copy has reached `source` through a symlink, checks the copy's rights as if it had named the target. The
+    /// segments of a large object get the same check when they are read.
     ///
     /// # Errors
     /// `AccessDenied`
     #[boxed]
     pub(crate) async fn check_followed_source(&mut self, source: &Admitted) -> Result<(), S3Error> {
-        let Some(target) = source.followed_to() else { return Ok(()) };
+        if source.followed_to().is_none() && source.joined().is_none() {
+            return Ok(());
+        }
         // A retry of the write does not repeat this check.
         self.reload_and_authorise().await?;
+        source.joined().inspect(|joined| joined.copy_to(self));
+        let Some(target) = source.followed_to() else { return Ok(()) };
         let mut direct = self.clone();
         Arc::make_mut(&mut direct.exchange.facts).overrides.source_key = Some(target.clone());
         self.check_for_attempt(direct).await
+    }
+
+    /// Checks the rights of a copy as if it had named a segment as its source.
+    #[boxed]
+    pub(super) async fn check_copied_segment(&self, bucket: &BucketName, key: &ObjectKey) -> Result<(), S3Error> {
+        let mut direct = self.clone();
+        let overrides = &mut Arc::make_mut(&mut direct.exchange.facts).overrides;
+        overrides.source_bucket = Some(bucket.clone());
+        overrides.source_key = Some(key.clone());
+        direct.authorise_again().await
     }
 
     /// Requires further `rights`. From here on, conditions see `headers`, which describe `meta`, as the request's.
@@ -83,6 +98,15 @@ impl AuthorisedBucket {
         overrides.stored_headers = headers;
         overrides.inferred_from = Some(Arc::new(meta.clone()));
         self.require(rights).await
+    }
+
+    /// Requires the right to set the bucket's ACL. From here on, conditions see `acl` as the header `x-amz-acl`.
+    ///
+    /// # Errors
+    /// `AccessDenied`
+    pub(crate) async fn require_to_set_acl(&mut self, acl: CannedAcl) -> Result<(), S3Error> {
+        Arc::make_mut(&mut self.exchange.facts).overrides.stored_headers = vec![("x-amz-acl", acl.as_str().to_owned())];
+        self.require(vec![Right::on_bucket(Action::PutBucketAcl)]).await
     }
 
     /// Reads the settings of the upload that the request continues, if the operation has such condition keys. The

@@ -17,6 +17,7 @@ pub(crate) mod notification;
 pub(crate) mod ownership;
 pub(crate) mod policy;
 pub(crate) mod process_settings;
+pub(crate) mod public_access;
 pub(crate) mod replication;
 pub(crate) mod replication_state;
 pub(crate) mod stored_only;

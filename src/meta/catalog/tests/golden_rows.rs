@@ -184,6 +184,17 @@ fn objects(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Uploa
     let meta_of_link = ObjectMeta { symlink_target: Some(key.clone()), ..ObjectMeta::default() };
     let link = VersionRow { kind: VersionKind::Symlink, meta: meta_of_link, ..VersionRow::default() };
     golden.row("symlink", version_key(bucket, key, order(994)), link);
+    let listed =
+        StaticManifest { size: 9, own_etag: ETag::new("own"), segments: 3, depth: 2, ..StaticManifest::default() };
+    let name = BucketName::parse("segments").expect("a name");
+    let prefix = SegmentPrefix { bucket: name, prefix: key.clone(), ..SegmentPrefix::default() };
+    for (name, large) in
+        [("static manifest", LargeBody::Static(listed)), ("dynamic manifest", LargeBody::Dynamic(prefix))]
+    {
+        let meta = ObjectMeta { large: Some(Box::new(large)), ..ObjectMeta::default() };
+        let manifest = VersionRow { kind: VersionKind::Manifest, meta, ..VersionRow::default() };
+        golden.row(name, version_key(bucket, key, order(992)), manifest);
+    }
     let appendable = VersionRow { kind: VersionKind::Appendable, reserved_id: Some(id), ..VersionRow::default() };
     golden.row("appendable version", version_key(bucket, key, order(993)), appendable);
     let run = |holder| RunRow {
@@ -731,6 +742,8 @@ fn iam(golden: &mut Golden) {
         ..AccessKeyRow::default()
     };
     golden.row("access key of format 3", access_key_key("N"), named);
+    let public = AccessKeyRow { public_key: bytes("der"), ..AccessKeyRow::default() };
+    golden.row("public key", access_key_key("P"), public);
 }
 
 fn metering(golden: &mut Golden) {
@@ -924,6 +937,8 @@ fn quotas(golden: &mut Golden, bucket: BucketId) {
     golden.row("bucket in a compartment", bucket_key(bucket), BucketRow { settings, ..row });
     let account = AccountRow { default_compartment: Some("/a/b".into()), ..AccountRow::default() };
     golden.row("account with a default compartment", account_key(&canonical("a")), account);
+    let account = AccountRow { swift_compartment: Some("/a/b".into()), ..AccountRow::default() };
+    golden.row("account with a compartment for Swift", account_key(&canonical("a")), account);
     let block = AccountBlock { ignore_public_acls: true, restrict_public_buckets: true, ..AccountBlock::default() };
     let account = AccountRow { public_access_block: Some(block), ..AccountRow::default() };
     golden.row("account with a public access block", account_key(&canonical("a")), account);

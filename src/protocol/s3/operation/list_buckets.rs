@@ -5,7 +5,8 @@ use cairn_types::{BucketName, ObjectKey, UnixMillis};
 
 use super::arguments::{PageStart, RequestParameters, parse_count};
 use super::routing::{GuardedHeaders, S3Route, ServiceRoot};
-use super::{BodyKind, OperationName, S3Operation};
+use super::{BodyKind, BucketVersion, Contents, OperationName, S3Operation};
+use crate::configuration::Compartment;
 use crate::dialect::Dialect;
 use crate::error::S3Error;
 use crate::limits::LIST_BUCKETS_MAX;
@@ -27,6 +28,8 @@ pub struct ListBuckets {
     pub max_buckets: u32,
     /// Whether the client asked for pagination. If not, the response lists all buckets, as in S3.
     pub is_paged: bool,
+    /// Whether each entry gets its [`BucketDetails`]. Only Swift and OCI ask for them.
+    pub with_details: bool,
 }
 
 impl S3Operation for ListBuckets {
@@ -53,7 +56,9 @@ impl S3Operation for ListBuckets {
             let tags = TagFilter::of(request.query)?;
             return match request.max_keys()? {
                 0 => Err(S3Error::invalid_argument("max-keys", "0", "max-keys must be at least 1")),
-                max_buckets => Ok(Self { prefix, region: None, tags, position, max_buckets, is_paged: true }),
+                max_buckets => {
+                    Ok(Self { prefix, region: None, tags, position, max_buckets, is_paged: true, with_details: false })
+                }
             };
         }
         let max = request.query.nonempty("max-buckets");
@@ -65,6 +70,7 @@ impl S3Operation for ListBuckets {
             position: token.map(|token| PageStart::from_token(token, "")).transpose()?,
             max_buckets: max.map_or(Ok(LIST_BUCKETS_MAX), parse_max_buckets)?,
             is_paged: max.is_some() || token.is_some(),
+            with_details: false,
         })
     }
 
@@ -121,6 +127,14 @@ pub struct BucketEntry {
     pub created: UnixMillis,
     pub region: String,
     pub default_class: StorageClass,
+    pub details: Option<BucketDetails>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct BucketDetails {
+    pub contents: Contents,
+    pub compartment: Compartment,
+    pub version: BucketVersion,
 }
 
 impl IntoResponse for ListBucketsOutput {
@@ -179,6 +193,7 @@ mod tests {
             name: BucketName::parse("bkt").expect("name"),
             created: UnixMillis(0),
             region: "eu-1".into(),
+            details: None,
         };
         let output = ListBucketsOutput {
             request: listing,

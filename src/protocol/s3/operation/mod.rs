@@ -38,6 +38,8 @@ mod delete_bucket_configuration;
 mod delete_object;
 mod delete_object_tagging;
 mod delete_objects;
+mod describe_account;
+mod describe_bucket;
 mod describe_regions;
 mod get_account_public_access_block;
 mod get_bucket_acl;
@@ -83,6 +85,8 @@ mod select_object_content;
 mod sts;
 mod tag_resource;
 mod untag_resource;
+mod update_account;
+mod update_bucket;
 mod update_object_encryption;
 mod upload_part;
 mod upload_part_copy;
@@ -92,10 +96,13 @@ use cairn_types::{BucketName, ObjectKey};
 pub use arguments::{
     BucketConfiguration, DocumentChecksums, KeyEncoding, ListScope, ObjectSettings, ObjectTarget, PageStart,
 };
+pub use arguments::{KeyChange, Metadata, MetadataChange, TempUrlKey};
 pub(crate) use arguments::{RequestParameters, WhenUnset};
 pub use definition::{BodyKind, OperationName, S3Operation, document_too_large};
 pub use routing::S3Request;
 pub(crate) use routing::control_path;
+
+pub use crate::referer::RefererHosts;
 
 /// The table of operations. Passes all lines to the macro `$generate`.
 ///
@@ -142,7 +149,7 @@ macro_rules! with_operations {
             list_objects::{ListObjects, ListObjectsOutput},
             list_object_versions::{ListObjectVersions, ListObjectVersionsOutput, VersionListEntry, VersionEntry},
             describe_regions::{DescribeRegions, DescribeRegionsOutput, RegionEntry},
-            list_buckets::{ListBuckets, ListBucketsOutput, BucketEntry},
+            list_buckets::{ListBuckets, ListBucketsOutput, BucketEntry, BucketDetails},
             // Settings of objects
             get_object_acl::{GetObjectAcl, GetObjectAclOutput},
             put_object_acl::{PutObjectAcl, PutObjectAclOutput},
@@ -159,7 +166,7 @@ macro_rules! with_operations {
             select_object_content::{SelectObjectContent, SelectObjectContentOutput},
             process_object::{ProcessObject, ProcessObjectOutput},
             // Buckets
-            create_bucket::{CreateBucket, CreateBucketConfiguration, CreateBucketOutput},
+            create_bucket::{CreateBucket, NewCompartment, CreateBucketConfiguration, CreateBucketOutput},
             head_bucket::{HeadBucket, HeadBucketOutput},
             delete_bucket::{DeleteBucket},
             get_bucket_info::{GetBucketInfo, GetBucketInfoOutput},
@@ -181,6 +188,11 @@ macro_rules! with_operations {
             untag_resource::{UntagResource},
             sts::{Sts, QueryApi, QueryOutput, sts_error_response},
             preflight::{PreflightRequest},
+            // Buckets and accounts, as only Swift and OCI see them
+            describe_bucket::{DescribeBucket, DescribeBucketOutput, BucketVersion, Contents, PublicAccess},
+            update_bucket::{UpdateBucket, UpdateBucketOutput},
+            describe_account::{DescribeAccount, DescribeAccountOutput},
+            update_account::{UpdateAccount, UpdateAccountOutput},
         }
     };
 }

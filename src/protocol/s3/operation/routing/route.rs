@@ -41,6 +41,8 @@ enum Marker {
     /// The parameter has one of these values.
     Value(&'static str, &'static [&'static str]),
     ContentType(&'static str),
+    /// No request has this marker.
+    Never,
 }
 
 /// The parts of a request that are compared with routes.
@@ -58,6 +60,8 @@ impl S3Route {
     pub(crate) const POST: Self = Self::new(&Method::POST);
     pub(crate) const DELETE: Self = Self::new(&Method::DELETE);
     pub(crate) const OPTIONS: Self = Self::new(&Method::OPTIONS);
+    /// Matches no request. Only the APIs of Swift and OCI use such an operation, and they build it themselves.
+    pub(crate) const NEVER: Self = Self { marker: Marker::Never, ..Self::new(&Method::TRACE) };
 
     const fn new(method: &'static Method) -> Self {
         Self {
@@ -203,6 +207,7 @@ impl S3Route {
         let shares_sub_resource = self.sub_resources().any(|name| later.sub_resource.matches(name));
         let shares_dialect = self.dialect.is_none() || self.dialect == later.dialect;
         self.method == later.method
+            && self.marker != Marker::Never
             && shares_dialect
             && shares_sub_resource
             && [Marker::None, later.marker].contains(&self.marker)
@@ -234,6 +239,7 @@ impl Marker {
     fn is_in(self, request: RequestParameters<'_>) -> bool {
         match self {
             Self::None => true,
+            Self::Never => false,
             Self::Header(name) => request.headers.has(name),
             Self::Parameter(name) => request.query.has(name),
             Self::Value(name, values) => request.query.get(name).is_some_and(|value| values.contains(&value)),
