@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cairn_activity::{Activity, Tracer};
 use cairn_bucket_logs::BucketLogs;
+use cairn_dialects::Api;
 use cairn_events::{ReadQueues, Watches};
 use cairn_http_server::RefusalLog;
 use cairn_http_server::connections::{Connection, Connections};
@@ -42,7 +43,10 @@ use crate::images::Images;
 use crate::leaving::Leaving;
 use crate::limits::COMPRESSED_DOWNLOADS_MAX;
 use crate::metrics::Metrics;
-use crate::pipeline::{ConsoleConnection, ConsolePort, HttpDate, MinioPages, answer, answer_console, answer_visitor};
+use crate::pipeline::{
+    ConsoleConnection, ConsolePort, HttpDate, MinioPages, OtherRequest, answer, answer_console, answer_other_api,
+    answer_visitor,
+};
 use crate::renames::Renames;
 use crate::request::{AnswerMemory, DocumentMemory, RequestIdSource};
 use crate::select_memory::SelectMemory;
@@ -86,6 +90,8 @@ pub enum Port {
     S3,
     Website,
     Console(Arc<dyn ConsolePort>),
+    /// Swift or OCI.
+    Other(Arc<dyn Api>),
 }
 
 impl Gateway {
@@ -237,7 +243,9 @@ impl Gateway {
         let link_acceptor = async {
             match port {
                 Port::S3 => self.other_regions().acceptor().await,
-                Port::Website | Port::Console(_) => Err(std::io::Error::other("regions call only the S3 port")),
+                Port::Website | Port::Console(_) | Port::Other(_) => {
+                    Err(std::io::Error::other("regions call only the S3 port"))
+                }
             }
         };
         // Boxed, so that an open connection does not keep the memory of its handshake.
@@ -266,6 +274,10 @@ impl Gateway {
                 Port::S3 if is_region => Left(self.other_regions().answer_call(state, client, traffic, request)),
                 Port::S3 => Right(Left(answer(self.clone(), state, client, request))),
                 Port::Website => Right(Right(answer_visitor(self.clone(), state, client, request).boxed())),
+                Port::Other(api) => {
+                    let request = OtherRequest { api: Arc::clone(api), connection: state, client, request };
+                    Right(Right(answer_other_api(self.clone(), request).boxed()))
+                }
                 Port::Console(console) => {
                     let is_local = peer.is_loopback() && !entrance.proxies.sends_proxy_header(peer);
                     let connection = ConsoleConnection { console: Arc::clone(console), state, is_local };

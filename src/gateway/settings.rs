@@ -6,7 +6,7 @@ use std::time::Duration;
 use cairn_http_server::entrance::{Entrance, InternalNetworks};
 use cairn_http_server::http1::ConnectionLimits;
 use cairn_http_server::limits::{BODY_WAIT_MAX, IDLE_MAX, READ_BUFFER_BYTES_MAX, WRITE_WAIT_MAX};
-use cairn_model::InsecureSseC;
+use cairn_model::PlainHttp;
 use cairn_s3::address::{AddressStyles, Addressing, AddressingError};
 use cairn_s3::auth::{AuthSettings, Regions, SigV2};
 use cairn_s3::cors::DefaultOrigins;
@@ -26,7 +26,8 @@ pub struct GatewaySettings {
     pub(crate) connections_max: usize,
     pub(crate) limits: ClientLimits,
     pub(crate) images: Option<ImageSettings>,
-    pub(crate) insecure_sse_c: InsecureSseC,
+    pub(crate) insecure_sse_c: PlainHttp,
+    pub(crate) insecure_dialects: PlainHttp,
     pub(crate) acl_sharing: AclSharing,
     pub(crate) minio_metrics: MinioMetrics,
     pub(crate) entrance: Entrance,
@@ -116,7 +117,8 @@ impl GatewaySettings {
             connections_max: CONNECTIONS_DEFAULT,
             limits: ClientLimits::default(),
             images: None,
-            insecure_sse_c: InsecureSseC::default(),
+            insecure_sse_c: PlainHttp::default(),
+            insecure_dialects: PlainHttp::default(),
             acl_sharing: AclSharing::On,
             minio_metrics: MinioMetrics::Off,
             entrance: Entrance::default(),
@@ -176,8 +178,15 @@ impl GatewaySettings {
     }
 
     #[must_use]
-    pub fn with_insecure_sse_c(mut self, insecure_sse_c: InsecureSseC) -> Self {
+    pub fn with_insecure_sse_c(mut self, insecure_sse_c: PlainHttp) -> Self {
         self.insecure_sse_c = insecure_sse_c;
+        self
+    }
+
+    /// Sets the clients that may use the ports of Swift and OCI without TLS.
+    #[must_use]
+    pub fn with_insecure_dialects(mut self, insecure_dialects: PlainHttp) -> Self {
+        self.insecure_dialects = insecure_dialects;
         self
     }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cairn_http_client::{OutboundAllow, OutboundProxy};
+use cairn_http_server::entrance::Client;
 use cairn_s3::lifecycle::Grammar;
 
 #[derive(Clone, Debug)]
@@ -90,13 +91,20 @@ pub enum MinioRules {
     Off,
 }
 
-/// Which clients may send customer-provided encryption keys (SSE-C) without TLS.
+/// The clients that may send secrets, such as encryption keys (SSE-C), without TLS.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub enum InsecureSseC {
+pub enum PlainHttp {
     /// All clients.
     Always,
     /// Clients with a loopback address.
     #[default]
     OnLoopback,
     Never,
+}
+
+impl PlainHttp {
+    /// Returns whether the client uses TLS, or needs none.
+    pub fn admits(self, client: Client) -> bool {
+        client.uses_tls() || self == Self::Always || (self == Self::OnLoopback && client.address.is_loopback())
+    }
 }

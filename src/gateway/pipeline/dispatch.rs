@@ -9,8 +9,9 @@ use cairn_s3::limits::STS_BODY_BYTES_MAX;
 use cairn_s3::operation::{GetBucketAcl, Operation, PostObject, PreflightRequest, S3Request, Sts};
 use cairn_s3::oss::rpc::is_rpc;
 use cairn_s3::payload::PayloadMode;
+use cairn_s3::response::Response;
 use futures::future::BoxFuture;
-use http::Method;
+use http::{Method, StatusCode};
 use sha2::{Digest, Sha256};
 
 use super::alibaba_sts::serve_alibaba_sts;
@@ -56,6 +57,7 @@ pub(super) fn dispatch(
             namespace: request.namespace,
             expected_owner: request.expected_bucket_owner,
             is_paying: request.is_requester_paying,
+            other_call: None,
         };
         if let Some(host) = SiteHost::of(arrival) {
             return Box::pin(host.serve(request.operation, &incoming, body)).await;
@@ -122,7 +124,7 @@ trait Run {
     async fn run(self, incoming: &IncomingRequest<'_>, body: &mut RequestBody) -> Result<Answer, S3Error>;
 }
 
-impl<O: Serve> Run for O {
+impl<O: Serve<Output: Send + 'static>> Run for O {
     #[allow(clippy::manual_async_fn, reason = "an async fn would hold the operation twice")]
     fn run(
         self,
@@ -138,6 +140,10 @@ impl<O: Serve> Run for O {
             };
             let is_charged = O::Access::is_charged(&granted);
             let reply: Reply<O::Output> = self.serve(&exchange, &mut granted, body).await?.into();
+            if let Some(call) = incoming.other_call {
+                *call.served.lock() = reply.into_served();
+                return Ok(Response::empty(StatusCode::OK).into());
+            }
             let mut answer = reply.into_answer(&incoming.arrival.head());
             if let Some(room) = room {
                 answer = answer.counted_in(room);

@@ -1,7 +1,9 @@
 //! A parsed request whose sender is not known yet, and the steps that authenticate and authorise it.
 
+use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
+use cairn_dialects::Served;
 use cairn_http_server::entrance::Client;
 use cairn_http_server::http1::{ConnectionState, RequestBody};
 use cairn_model::encryption::refuse_insecure;
@@ -10,9 +12,11 @@ use cairn_s3::address::Namespace;
 use cairn_s3::auth::{Service, SignatureFacts};
 use cairn_s3::dialect::Dialect;
 use cairn_s3::operation::BodyKind;
+use cairn_s3::payload::BodyProof;
 use cairn_s3::{RequestHead, S3Error};
 use cairn_types::AccountId;
 use http::request::Parts;
+use parking_lot::Mutex;
 
 use super::authenticate::{Authenticated, authenticate};
 use super::metering::{Metering, Outcome};
@@ -72,6 +76,15 @@ pub(super) struct IncomingRequest<'a> {
     pub(super) namespace: Option<Namespace>,
     pub(super) expected_owner: Option<AccountId>,
     pub(super) is_paying: bool,
+    pub(super) other_call: Option<&'a OtherCall<'a>>,
+}
+
+/// A call that Swift or OCI makes. The dialect has verified the sender, and writes the answer.
+pub(super) struct OtherCall<'a> {
+    pub(super) caller: &'a Caller,
+    pub(super) signature: Option<SignatureFacts>,
+    /// Receives the operation's output. With a second return type, each operation would be compiled twice.
+    pub(super) served: Mutex<Option<Served<Box<dyn Any + Send>>>>,
 }
 
 /// A request that has passed all checks of the pipeline, ready for its operation.
@@ -90,7 +103,12 @@ impl IncomingRequest<'_> {
         source: ConditionSource,
         body: &'b mut RequestBody,
     ) -> Result<AuthorisedRequest<'b, A>, S3Error> {
-        let Authenticated { caller, signature, proof } = self.arrival.authenticate(body).await?;
+        let Authenticated { caller, signature, proof } = match self.other_call {
+            None => self.arrival.authenticate(body).await?,
+            Some(call) => {
+                Authenticated { caller: call.caller.clone(), signature: call.signature, proof: BodyProof::None }
+            }
+        };
         self.report_caller(&caller);
         self.arrival.admit().await?;
         if matches!(self.body_kind, BodyKind::Payload) && !body.is_finished() {

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use cairn_catalog::rows::{UsageCount, UsageSubject};
+use cairn_dialects::Subject;
 use cairn_http_server::http1::{Pacer, RequestBody};
 use cairn_model::buckets::{Moment, QualifiedName};
 use cairn_model::limits::CATALOG_WAIT_MAX;
@@ -95,6 +96,20 @@ impl Metering {
 
     pub(super) fn of_website(bucket: Option<BucketName>) -> Self {
         Self { kind: UsageCount::Reads, bucket, is_download: true, ..Self::new(&Method::GET, None) }
+    }
+
+    pub(super) fn of_subject(subject: &Subject) -> Self {
+        let begins = |word| subject.operation.starts_with(word);
+        let kind = match subject.bucket {
+            _ if begins("List") => UsageCount::Lists,
+            _ if begins("DeleteObject") => UsageCount::Deletes,
+            None => UsageCount::Others,
+            Some(_) if begins("Delete") || begins("Abort") => UsageCount::Deletes,
+            Some(_) if begins("Get") || begins("Head") => UsageCount::Reads,
+            Some(_) => UsageCount::Writes,
+        };
+        let is_download = subject.operation == "GetObject";
+        Self { kind, bucket: subject.bucket.clone(), is_download, ..Self::new(&Method::GET, None) }
     }
 
     /// Returns a pacer for a successful answer, if it has an object's bytes. Documents are never slowed, because they

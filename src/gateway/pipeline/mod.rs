@@ -37,6 +37,7 @@ mod minio;
 mod minio_metrics;
 mod minio_trace;
 mod missing_bucket;
+mod other_api;
 mod report;
 mod serve;
 mod traced;
@@ -48,6 +49,7 @@ pub(crate) use console::{ConsoleConnection, answer_console};
 pub use console::{ConsolePort, Visit};
 pub(crate) use http_date::HttpDate;
 pub use minio::{MinioPage, MinioPages};
+pub(crate) use other_api::{OtherRequest, answer_other_api};
 pub(crate) use serve::answer;
 pub(crate) use website::answer_visitor;
 

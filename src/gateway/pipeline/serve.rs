@@ -22,7 +22,7 @@ use cairn_s3::{RequestHead, S3Error};
 use cairn_types::BucketName;
 use http::header::{CONNECTION, CONTENT_TYPE, DATE, SERVER};
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use tracing::Instrument;
 
@@ -118,7 +118,8 @@ pub(super) async fn answer_numbered(
     };
 
     let error_format = responder.note_spelling(arrival.body_spelling.get()).unwrap_or(error_format);
-    responder.note_outcome(arrival, operation, served.as_ref().err(), &mut body);
+    note_named_bucket(Arrival { request_id: responder.request_id, ..arrival }, served.as_ref().err());
+    responder.count_outcome(arrival, operation, served.as_ref().err(), &mut body);
     let pacer = if served.is_ok() { metering.download_pacer() } else { None };
 
     let mut answer = served.unwrap_or_else(|error| responder.refuse(&parts, &error, error_format));
@@ -218,14 +219,13 @@ impl Responder<'_> {
     }
 
     /// Counts an operation that has ended, and logs its error.
-    fn note_outcome(
+    pub(super) fn count_outcome(
         &self,
         arrival: Arrival<'_>,
         operation: &'static str,
         error: Option<&S3Error>,
         body: &mut RequestBody,
     ) {
-        note_named_bucket(Arrival { request_id: self.request_id, ..arrival }, error);
         if let Some(counter) = arrival.count(arrival.metering.outcome(error)) {
             body.count_in(counter);
         }
@@ -324,8 +324,7 @@ impl Responder<'_> {
         }
     }
 
-    /// Counts a large answer that is not counted yet, and adds the headers that every answer has. The report ends when
-    /// the response's body is dropped.
+    /// Spells the headers of the answer in the request's dialect, adds the request's id, and sends the answer.
     pub(super) fn finish(
         &self,
         mut answer: Answer,
@@ -333,11 +332,8 @@ impl Responder<'_> {
         ending: Ending,
         received_bytes: u64,
     ) -> Response<ReportedBody> {
-        if answer.uncounted_bytes().is_some() {
-            answer = answer.counted_in(self.gateway.answers().room_for(recipient(report.caller_slot(), self.client)));
-        }
-        let Answer { head: ResponseHead { status, mut headers }, body } = answer;
-        self.dialect.spell_headers(&mut headers);
+        let headers = &mut answer.head.headers;
+        self.dialect.spell_headers(headers);
         match self.dialect {
             Dialect::S3 => {
                 headers.insert(REQUEST_ID, self.request_id.header());
@@ -345,12 +341,27 @@ impl Responder<'_> {
             }
             Dialect::Oss => drop(headers.insert(OSS_REQUEST_ID, self.request_id.header())),
         }
+        self.add_common_headers(headers, ending);
+        report.note_answer(self.request_id, headers);
+        self.send(answer, report, received_bytes)
+    }
+
+    #[inline]
+    pub(super) fn add_common_headers(&self, headers: &mut HeaderMap, ending: Ending) {
         headers.insert(DATE, self.gateway.date().at(self.gateway.context().clock.wall()));
         headers.insert(SERVER, SERVER_NAME);
         if ending == Ending::Close {
             headers.insert(CONNECTION, CLOSE);
         }
-        report.note_answer(self.request_id, &headers);
+    }
+
+    /// Counts a large answer that is not counted yet. The report ends when the response's body is dropped.
+    #[inline]
+    pub(super) fn send(&self, mut answer: Answer, report: Report, received_bytes: u64) -> Response<ReportedBody> {
+        if answer.uncounted_bytes().is_some() {
+            answer = answer.counted_in(self.gateway.answers().room_for(recipient(report.caller_slot(), self.client)));
+        }
+        let Answer { head: ResponseHead { status, headers }, body } = answer;
         let mut response = Response::new(report.answered(status, received_bytes, body));
         *response.status_mut() = status;
         *response.headers_mut() = headers;

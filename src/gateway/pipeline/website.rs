@@ -118,6 +118,7 @@ async fn dispatch(arrival: Arrival<'_>, head: &RequestHead<'_>) -> Result<Answer
         namespace: head.hosted_bucket().map(|hosted| hosted.namespace.clone()),
         expected_owner: None,
         is_paying: false,
+        other_call: None,
     };
     incoming.report_caller(&Caller::Anonymous);
     arrival.admit().await?;

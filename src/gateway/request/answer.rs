@@ -1,5 +1,8 @@
 //! The answer of an operation, before the common headers are added.
 
+use std::any::Any;
+
+use cairn_dialects::Served;
 use cairn_http_server::http1::ResponseBody;
 use cairn_s3::RequestHead;
 use cairn_s3::response::{self, IntoResponse, Response, ResponseHead};
@@ -88,6 +91,14 @@ impl<T> Reply<T> {
             other => other,
         };
         Self { body: Some(body), ..self }
+    }
+}
+
+impl<T: Send + 'static> Reply<T> {
+    /// Returns the output itself, for a dialect that writes its own answer. `None` if the answer is already written.
+    pub(crate) fn into_served(self) -> Option<Served<Box<dyn Any + Send>>> {
+        let Content::Output(output) = self.content else { return None };
+        Some(Served { output: Box::new(output), body: self.body.unwrap_or(ResponseBody::Empty) })
     }
 }
 

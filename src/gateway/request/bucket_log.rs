@@ -90,6 +90,11 @@ impl LoggedHead {
         head
     }
 
+    /// Takes over the facts that only an earlier call of the same request knows.
+    pub(crate) fn after(self, call: &Self) -> Self {
+        Self { time: call.time, scheme: call.scheme, version_id: call.version_id.clone(), ..self }
+    }
+
     /// Returns a record with the fields that the head decides.
     pub(crate) fn record(&self) -> AccessRecord<'_> {
         let [referer, user_agent, host] = [&self.referer, &self.user_agent, &self.host]

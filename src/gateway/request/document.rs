@@ -98,6 +98,11 @@ impl Document {
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
+
+    /// Returns the bytes without a copy. They count against the memory for documents only while `self` exists.
+    pub(crate) fn shared(&self) -> Bytes {
+        self.bytes.clone()
+    }
 }
 
 /// When a document is verified.

@@ -30,7 +30,7 @@ pub(crate) use answer::{Answer, Reply};
 pub(crate) use answer_memory::{AnswerMemory, AnswerRoom, Recipient, delete_answer_bytes};
 pub(crate) use body::Body;
 pub(crate) use bucket_log::{BucketNotes, CLIENT_HAS_LEFT, LoggedHead, SentTarget};
-pub(crate) use document::{DocumentCheck, DocumentMemory, DocumentPlan, Sender, read_document};
+pub(crate) use document::{Document, DocumentCheck, DocumentMemory, DocumentPlan, Sender, read_document};
 pub(crate) use errors::{CallFailure, bucket_has_versioning, catalog_failed, object_lock_off, unreadable_default};
 pub(crate) use exchange::{Caller, Exchange, GrantRecord};
 pub(crate) use form_file::FormFile;

@@ -32,6 +32,10 @@ pub(crate) async fn answer_slowly<T: IntoResponse>(
     exchange: &Exchange,
     work: impl Future<Output = Result<T, S3Error>> + Send + 'static,
 ) -> Result<Reply<T>, S3Error> {
+    let work = Box::pin(work);
+    if exchange.facts.head().is_of_other_api() {
+        return work.await.map(Reply::from);
+    }
     let exchange_copy = exchange.clone();
     let work = async move {
         let output = work.await.map_err(|error| exchange_copy.add_resource_to(error))?;

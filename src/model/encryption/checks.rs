@@ -8,18 +8,13 @@ use cairn_s3::encryption::{CustomerKey, EncryptionMethod, KmsLayers, RequestedEn
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use crate::kms::KeyId;
-use crate::settings::InsecureSseC;
+use crate::settings::PlainHttp;
 
 const DIFFERS_FROM_UPLOAD: &str = "The provided encryption parameters did not match the ones used originally.";
 
 /// Refuses a client that uses plain HTTP, unless `setting` allows that. Call this for requests that carry an SSE-C key.
-pub fn refuse_insecure(client: Client, setting: InsecureSseC) -> Result<(), S3Error> {
-    let allows_plain_http = match setting {
-        InsecureSseC::Always => true,
-        InsecureSseC::OnLoopback => client.address.is_loopback(),
-        InsecureSseC::Never => false,
-    };
-    if client.uses_tls() || allows_plain_http {
+pub fn refuse_insecure(client: Client, setting: PlainHttp) -> Result<(), S3Error> {
+    if setting.admits(client) {
         Ok(())
     } else {
         Err(invalid(

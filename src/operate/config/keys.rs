@@ -239,6 +239,18 @@ const KEYS: &[Key] = &[
     one("public-url", S3, "URL", "the S3 endpoint as clients reach it, for share links and new keys in the console"),
     one("website-listen", S3, "address:port", "where buckets are served as websites, with the TLS of the S3 port"),
     may_be_empty(many("website-domain", S3, "host names", "domain of websites: BUCKET.DOMAIN shows the bucket's site")),
+    one("swift-listen", S3, "address:port", "where OpenStack Swift's API is served, with the TLS of the S3 port"),
+    one("oci-listen", S3, "address:port", "where OCI's native API is served, with the TLS of the S3 port"),
+    with_default(
+        "loopback",
+        one(
+            "insecure-dialects",
+            S3,
+            "true, false or loopback",
+            "whether clients may use the ports of Swift and OCI over plain HTTP, which exposes their secrets and \
+             uploads; `loopback` allows this only for clients on this machine",
+        ),
+    ),
     with_default(
         "false",
         one(

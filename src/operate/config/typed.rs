@@ -14,7 +14,7 @@ use cairn_http_client::{OutboundAllow, OutboundProxy};
 use cairn_http_server::entrance::{InternalNetworks, ProxyReport, TrustedProxies};
 use cairn_metadata::MetadataCopies;
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
-use cairn_model::{EncryptAll, InsecureSseC, MinioRules};
+use cairn_model::{EncryptAll, PlainHttp, MinioRules};
 use cairn_repair::CollectorSettings;
 use cairn_runtime::limits::DISK_QUEUE_MAX;
 use cairn_telemetry::access_log::Destination;
@@ -65,6 +65,12 @@ pub struct S3Settings {
     /// The address of the website port; `None` leaves the port closed.
     pub website_listen: Option<SocketAddr>,
     pub website_domains: Vec<String>,
+    /// The address of Swift's port; `None` leaves the port closed.
+    pub swift_listen: Option<SocketAddr>,
+    /// The address of the port of OCI's API; `None` leaves the port closed.
+    pub oci_listen: Option<SocketAddr>,
+    /// The clients that may use these two ports over plain HTTP.
+    pub insecure_dialects: PlainHttp,
     pub console: ConsoleSettings,
     pub path_style: bool,
     pub virtual_style: bool,
@@ -86,7 +92,7 @@ pub struct S3Settings {
     pub outbound_allow: OutboundAllow,
     pub data_path: DataPathSettings,
     /// Whether clients may send SSE-C keys over plain HTTP.
-    pub insecure_sse_c: InsecureSseC,
+    pub insecure_sse_c: PlainHttp,
     pub limits: ClientLimits,
     pub collector: CollectorSettings,
     pub backup_to: BackupTo,
@@ -427,7 +433,8 @@ impl<'a> Reader<'a> {
         let acl_sharing = self.required("acl-sharing", value::boolean);
         let minio_rules = self.required("minio-rules", value::boolean);
         let data_path = self.data_path();
-        let insecure_sse_c = self.required("insecure-sse-c", insecure_sse_c);
+        let insecure_sse_c = self.required("insecure-sse-c", plain_http);
+        let insecure_dialects = self.required("insecure-dialects", plain_http);
         let (limits, collector) = (self.client_limits(), self.collector("collect-rate"));
         let connections_max = match self.resolved.one("connections-max") {
             Some(text) => self.faults.ok_or_add("connections-max", value::number(text, 16)),
@@ -439,10 +446,8 @@ impl<'a> Reader<'a> {
             }
             None => Some(None),
         };
-        let website_listen = self
-            .resolved
-            .one("website-listen")
-            .and_then(|text| self.faults.ok_or_add("website-listen", value::address(text)));
+        let [website_listen, swift_listen, oci_listen] = ["website-listen", "swift-listen", "oci-listen"]
+            .map(|key| self.resolved.one(key).and_then(|text| self.faults.ok_or_add(key, value::address(text))));
         let stop_delay = self.required("stop-delay", |text| value::duration(text, Duration::ZERO));
         let access_log_buffer_bytes = self.required("access-log-buffer-size", |text| value::size(text, MIB, GIB));
         let console = self.console(listen);
@@ -465,6 +470,9 @@ impl<'a> Reader<'a> {
             oss_domains: self.resolved.list("oss-domain").to_vec(),
             console: console?,
             website_listen,
+            swift_listen,
+            oci_listen,
+            insecure_dialects: insecure_dialects?,
             website_domains: self.resolved.list("website-domain").to_vec(),
             path_style: path_style?,
             virtual_style: virtual_style?,
@@ -853,10 +861,10 @@ fn minio_metrics(text: &str) -> Result<MinioMetrics, String> {
     })
 }
 
-fn insecure_sse_c(text: &str) -> Result<InsecureSseC, String> {
+fn plain_http(text: &str) -> Result<PlainHttp, String> {
     Ok(match value::choice(text, &["true", "false", "loopback"])?.as_str() {
-        "true" => InsecureSseC::Always,
-        "false" => InsecureSseC::Never,
-        _ => InsecureSseC::OnLoopback,
+        "true" => PlainHttp::Always,
+        "false" => PlainHttp::Never,
+        _ => PlainHttp::OnLoopback,
     })
 }

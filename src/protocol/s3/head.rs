@@ -64,6 +64,11 @@ impl<'a> RequestHead<'a> {
         self.dialect == Dialect::S3
     }
 
+    /// Returns whether this is the head of a call that Swift or OCI makes.
+    pub fn is_of_other_api(&self) -> bool {
+        matches!(self.known_host, Some(KnownHost::OtherApi))
+    }
+
     pub fn hosted_bucket(&self) -> Option<&'a HostedBucket> {
         self.known_host?.bucket().ok()
     }

@@ -413,6 +413,12 @@ fn announce(config: &ServerConfig, data: &[PathBuf], console_url: Option<&str>, 
         );
         println!("websites are served at {scheme}://{address}, {hosts}");
     }
+    if let Some(address) = config.s3.swift_listen {
+        println!("Swift is served at {}://{address}/auth/v1.0", scheme(&config.s3.certificates));
+    }
+    if let Some(address) = config.s3.oci_listen {
+        println!("OCI's API is served at {}://{address}", scheme(&config.s3.certificates));
+    }
     if let Some(url) = console_url {
         println!("the console is at {url}");
     }

@@ -21,6 +21,7 @@ use cairn_metadata::{MetadataClient, SessionOwner, WriterSession};
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_model::{ClusterKey, Components, Model, ModelSettings};
 use cairn_objects::{Objects, Settings};
+use cairn_oci::Oci;
 use cairn_regions::{LinkedRegions, http_link};
 use cairn_repair::Collector;
 use cairn_replication::replicator::ReplicatorJobs;
@@ -33,6 +34,7 @@ use cairn_s3::auth::{Regions, SigV2};
 use cairn_s3::cors::DefaultOrigins;
 use cairn_s3::lifecycle::Grammar;
 use cairn_storage::{FragmentService, FragmentServices, StorageDirectory};
+use cairn_swift::Swift;
 use cairn_telemetry::access_log::BufferedLog;
 use cairn_tls::HttpsAcceptor;
 use cairn_types::{ClusterId, NodeId};
@@ -131,6 +133,8 @@ pub(super) async fn close_session(context: &Context, session: &WriterSession) {
 pub(super) struct Listeners {
     s3: Arc<dyn Listener>,
     website: Option<Arc<dyn Listener>>,
+    swift: Option<Arc<dyn Listener>>,
+    oci: Option<Arc<dyn Listener>>,
     entrance: Entrance,
     image_font: Option<Font>,
     access_log: Option<Arc<BufferedLog>>,
@@ -144,16 +148,9 @@ impl Listeners {
         let tls = HttpsAcceptor::start(context, &settings.certificates, None).context("tls-certificate")?;
         Ok(Self {
             s3: context.net.listen(address).await.with_context(|| format!("cannot listen on {address}"))?,
-            website: match settings.website_listen {
-                Some(address) => Some(
-                    context
-                        .net
-                        .listen(address)
-                        .await
-                        .with_context(|| format!("website-listen: cannot listen on {address}"))?,
-                ),
-                None => None,
-            },
+            website: listen_if_set(context, "website-listen", settings.website_listen).await?,
+            swift: listen_if_set(context, "swift-listen", settings.swift_listen).await?,
+            oci: listen_if_set(context, "oci-listen", settings.oci_listen).await?,
             entrance: Entrance { tls: tls.map(|tls| tls.shown_as("s3")), proxies: settings.proxies.clone() },
             image_font: settings.image_font.as_deref().map(read_font).transpose().context("image-font")?,
             access_log: settings
@@ -176,6 +173,9 @@ impl Listeners {
     ) -> Vec<(Port, Arc<dyn Listener>)> {
         let mut ports = vec![(Port::S3, self.s3)];
         ports.extend(self.website.map(|listener| (Port::Website, listener)));
+        let model = gateway.model();
+        ports.extend(self.swift.map(|listener| (Port::Other(Arc::new(Swift::new(model.clone()))), listener)));
+        ports.extend(self.oci.map(|listener| (Port::Other(Arc::new(Oci::new(model.clone()))), listener)));
         if let Some(ConsoleListener { own, .. }) = self.console {
             let console = Console::new(gateway.clone(), admin, settings.clone());
             match own {
@@ -185,6 +185,11 @@ impl Listeners {
         }
         ports
     }
+}
+
+async fn listen_if_set(context: &Context, key: &str, address: Option<SocketAddr>) -> Result<Option<Arc<dyn Listener>>> {
+    let Some(address) = address else { return Ok(None) };
+    context.net.listen(address).await.map(Some).with_context(|| format!("{key}: cannot listen on {address}"))
 }
 
 /// Starts all components. The S3 listener comes last, so that no client reaches a half-started server. Also
@@ -458,6 +463,7 @@ fn gateway_settings(region: &str, settings: &S3Settings) -> Result<GatewaySettin
         .with_minio_metrics(settings.minio_metrics)
         .with_internal_networks(settings.internal_networks.clone())
         .with_insecure_sse_c(settings.insecure_sse_c)
+        .with_insecure_dialects(settings.insecure_dialects)
         .with_limits(settings.limits)
         .with_connections_max(super::descriptors::fitting_connections(settings.connections_max))?;
     Ok(checked)

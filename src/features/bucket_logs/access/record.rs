@@ -109,6 +109,8 @@ impl AccessRecord<'_> {
             Some(AuthScheme::QueryV2) => ("SigV2", "QueryString"),
             Some(AuthScheme::PostV4) => ("SigV4", ""),
             Some(AuthScheme::PostV2) => ("SigV2", ""),
+            Some(AuthScheme::OtherHeader) => ("", "AuthHeader"),
+            Some(AuthScheme::OtherLink) => ("", "QueryString"),
             None => ("", ""),
         };
         line.value(self.version_id.clone()).own(http.host_id).own(signature).own(http.cipher_suite).own(authentication);

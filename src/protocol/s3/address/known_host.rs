@@ -14,6 +14,8 @@ pub enum KnownHost {
     Vacant,
     /// The console has made the request. The path names the bucket, even if the S3 port refuses that style.
     Console,
+    /// The request is a call that Swift or OCI makes for one of its own requests. The path names the bucket.
+    OtherApi,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -31,12 +33,12 @@ impl KnownHost {
     pub fn bucket(&self) -> Result<&HostedBucket, S3Error> {
         match self {
             Self::Bucket(bucket) => Ok(bucket),
-            Self::Vacant | Self::Console => Err(S3ErrorCode::NoSuchBucket.into()),
+            Self::Vacant | Self::Console | Self::OtherApi => Err(S3ErrorCode::NoSuchBucket.into()),
         }
     }
 
     pub(crate) fn address(&self, raw_path: &str) -> Result<RequestAddress, S3Error> {
-        if *self == Self::Console {
+        if matches!(self, Self::Console | Self::OtherApi) {
             return RequestAddress::from_path(raw_path);
         }
         let bucket = self.bucket()?;

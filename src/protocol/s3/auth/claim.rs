@@ -189,14 +189,18 @@ pub enum AuthScheme {
     PostV4,
     /// Version 2 over the policy of a form.
     PostV2,
+    /// A token or password of Swift, or a signature of OCI.
+    OtherHeader,
+    /// A temporary URL of Swift, or a pre-authenticated request of OCI.
+    OtherLink,
 }
 
 impl AuthScheme {
     /// Returns whether the signature can be handed to somebody else, as a URL or as a form.
     pub fn is_presigned(self) -> bool {
         match self {
-            Self::QueryV4 | Self::QueryV2 | Self::PostV4 | Self::PostV2 => true,
-            Self::HeaderV4 | Self::HeaderV2 => false,
+            Self::QueryV4 | Self::QueryV2 | Self::PostV4 | Self::PostV2 | Self::OtherLink => true,
+            Self::HeaderV4 | Self::HeaderV2 | Self::OtherHeader => false,
         }
     }
 }
