@@ -139,3 +139,20 @@ pub const NAMED_BUCKETS_MAX: usize = 100;
 pub const FOLDERS_TRIED_MAX: usize = 100;
 
 const _: () = assert!(DOCUMENT_MEMORY_MIN as usize / 9 * 4 >= cairn_s3::limits::COMPLETE_BODY_BYTES_MAX);
+
+/// Objects under the prefix of a dynamic large object. Each read lists them all first, 1,000 in a query.
+pub(crate) const DYNAMIC_SEGMENTS_MAX: u32 = 10_000;
+/// Segments of one large object, with those of its nested manifests. Each costs a lookup.
+pub(crate) const JOINED_SEGMENTS_MAX: u32 = 20_000;
+/// Levels of manifests in one large object, as in Swift. This also ends every cycle.
+pub(crate) const MANIFEST_DEPTH_MAX: u32 = 10;
+/// Size of a large object in bytes. Clients keep sizes in signed numbers of 64 bits.
+pub(crate) const JOINED_BYTES_MAX: u64 = i64::MAX as u64;
+/// Lookups of segments, or listings of their prefixes, that one request has in flight.
+pub(crate) const SEGMENT_LOOKUPS_AT_ONCE: usize = 8;
+/// Segments that one page of a listing looks at to learn the sizes of dynamic large objects. The page then ends early.
+pub(crate) const LISTED_SEGMENTS_MAX: usize = 50_000;
+/// Memory for the lists of segments of all running reads, in bytes. Anonymous callers have as much again.
+pub(crate) const SEGMENT_LISTS_BYTES_MAX: u64 = 64 << 20;
+/// Memory of a list of segments that is not counted, in bytes: less than the buffers of its download.
+pub(crate) const SEGMENT_LIST_BYTES_UNCOUNTED: u64 = 64 << 10;

@@ -9,6 +9,7 @@ use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::QuotaBound;
 use cairn_encryption::Damaged;
 use cairn_metadata::MetadataError;
+use cairn_s3::S3Error;
 use cairn_s3::checksum::ObjectChecksum;
 use cairn_types::s3::StorageClass;
 use cairn_types::{BlobId, ConfigVersion, ErrorKind, HasKind};
@@ -332,6 +333,9 @@ pub enum StreamError {
     Tier(TierFailure),
     #[error("could not read the bytes from another store: {0}")]
     Foreign(String),
+    /// A segment of a large object cannot be read. Holds the answer for the client.
+    #[error("could not read a segment: {}", .0.message)]
+    Segment(S3Error),
 }
 
 impl HasKind for StreamError {
@@ -344,6 +348,7 @@ impl HasKind for StreamError {
             Self::Locked => ErrorKind::Bug,
             Self::Archived(_) => ErrorKind::Denied,
             Self::Tier(failure) => failure.kind,
+            Self::Segment(error) => error.kind(),
         }
     }
 }

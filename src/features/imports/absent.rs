@@ -12,7 +12,7 @@ use cairn_remotes::Volume;
 use cairn_runtime::boxed;
 use cairn_sources::{Entry, ObjectName, SourceError};
 use cairn_types::planted::Bug;
-use cairn_types::{ObjectKey, ShardId};
+use cairn_types::{FormatNumber, ObjectKey, ShardId};
 
 use crate::error::ImportError;
 use crate::importer::Importer;
@@ -69,8 +69,12 @@ impl Importer {
     /// Returns whether the cluster's format has the marks. In the middle of an upgrade, it has none.
     #[boxed]
     pub async fn can_hide(&self) -> Result<bool, ImportError> {
+        self.has_reached(HIDDEN_COPIES_FORMAT).await
+    }
+
+    pub(crate) async fn has_reached(&self, format: FormatNumber) -> Result<bool, ImportError> {
         let deadline = self.model().context().clock.now() + CATALOG_CALL_MAX;
-        Ok(self.model().metadata().format(ShardId::ROOT, deadline).await?.format >= HIDDEN_COPIES_FORMAT)
+        Ok(self.model().metadata().format(ShardId::ROOT, deadline).await?.format >= format)
     }
 
     /// Marks the copies whose originals are gone, and returns their number.

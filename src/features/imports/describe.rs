@@ -1,5 +1,6 @@
 //! Translates the source's description of a version into the metadata of its copy.
 
+use cairn_catalog::format::LARGE_OBJECTS_FORMAT;
 use cairn_catalog::rows::{ObjectLock, ObjectMeta};
 use cairn_model::buckets::unreadable_default;
 use cairn_model::encryption::{ChosenEncryption, KeyOwners, NewEncryption, choose};
@@ -97,12 +98,17 @@ impl Importer {
             None => &head.class,
         };
         let provenance = self.provenance_of(entry, head);
-        let link = provenance.as_ref().filter(|_| head.size == Some(0));
+        let link = provenance.as_ref().filter(|original| head.size == Some(0) && original.large.is_none());
+        let large = provenance.as_ref().and_then(|original| original.large.clone());
+        if large.is_some() && !self.has_reached(LARGE_OBJECTS_FORMAT).await? {
+            return Err(ImportError::SetAside("it is a large object, which needs a finished upgrade".to_owned()));
+        }
         let needs_tags = tags == Tags::Always || head.tag_count > 0;
         let pairs = if needs_tags { self.tags_of(entry, head).await? } else { Vec::new() };
         let refused_tags = pairs.iter().filter(|pair| is_refused_tag(pair)).map(|(name, _)| name.clone()).collect();
         let meta = ObjectMeta {
             symlink_target: link.and_then(|original| original.symlink_target.clone()),
+            large,
             owner: self.bucket().access.owner.clone(),
             class: class_of(class).filter(|_| self.is_s3() || !class.is_empty()).unwrap_or(settings.default_class),
             headers: head.headers.clone(),

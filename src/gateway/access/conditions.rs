@@ -155,13 +155,14 @@ impl RequestFacts {
         Some(match self.scheme()? {
             AuthScheme::HeaderV4 | AuthScheme::QueryV4 | AuthScheme::PostV4 => "AWS4-HMAC-SHA256",
             AuthScheme::HeaderV2 | AuthScheme::QueryV2 | AuthScheme::PostV2 => "AWS",
+            AuthScheme::OtherHeader | AuthScheme::OtherLink => return None,
         })
     }
 
     fn auth_type(&self) -> Option<&'static str> {
         Some(match self.scheme()? {
-            AuthScheme::HeaderV4 | AuthScheme::HeaderV2 => "REST-HEADER",
-            AuthScheme::QueryV4 | AuthScheme::QueryV2 => "REST-QUERY-STRING",
+            AuthScheme::HeaderV4 | AuthScheme::HeaderV2 | AuthScheme::OtherHeader => "REST-HEADER",
+            AuthScheme::QueryV4 | AuthScheme::QueryV2 | AuthScheme::OtherLink => "REST-QUERY-STRING",
             AuthScheme::PostV4 | AuthScheme::PostV2 => "POST",
         })
     }
@@ -222,7 +223,8 @@ impl ConditionValues<'_> {
         let namespace = source.namespace.as_ref().unwrap_or(&self.caller_namespace);
         let prefix = if namespace.as_str() == self.namespace { String::new() } else { format!("{namespace}:") };
         let key = self.request.overrides.source_key.as_ref().unwrap_or(&source.key);
-        Some(format!("{prefix}{}/{key}", source.bucket.as_str()))
+        let bucket = self.request.overrides.source_bucket.as_ref().unwrap_or(&source.bucket);
+        Some(format!("{prefix}{bucket}/{key}"))
     }
 
     /// Returns the ARN of the request's KMS key, even if the request uses another form, such as an alias. An invalid

@@ -3,7 +3,7 @@
 //! If an object is copied onto itself, the bytes stay in place where possible, and only the metadata is replaced.
 
 use cairn_catalog::reply::Published;
-use cairn_catalog::rows::{EncryptionMode, ObjectMeta, VersionKind, VersionRow, VersioningMode};
+use cairn_catalog::rows::{EncryptionMode, LargeBody, ObjectMeta, VersionKind, VersionRow, VersioningMode};
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::{NewEncryption, shown_encryption};
 use cairn_objects::{PutRequest, ReplaceRequest, StageTarget, Staged};
@@ -180,7 +180,11 @@ fn is_onto_itself(
     copy: &CopyObject,
     found: &Admitted,
 ) -> bool {
-    bucket.id() == source.id() && copy.key == copy.source.key && found.followed_to().is_none() && found.is_latest()
+    bucket.id() == source.id()
+        && copy.key == copy.source.key
+        && found.followed_to().is_none()
+        && found.joined().is_none()
+        && found.is_latest()
 }
 
 /// Returns whether the source's bytes can stay in place, so that only the metadata is replaced.
@@ -218,7 +222,10 @@ fn keeps_encryption(found: &Admitted, new: Option<&NewEncryption>) -> bool {
 fn can_keep_etag(source: &VersionRow, copy: &Staged) -> bool {
     let hides_md5 = source.facts.etag.kind == ETagKind::Opaque
         && source.meta.encryption.as_ref().is_some_and(|row| row.mode != EncryptionMode::Managed);
-    !hides_md5 || copy.measured().opaque_etag.is_some() || source.kind == VersionKind::Symlink
+    !hides_md5
+        || copy.measured().opaque_etag.is_some()
+        || source.kind == VersionKind::Symlink
+        || matches!(source.large(), Some(LargeBody::Static(_)))
 }
 
 /// One attempt to write the copy, after the source was found and all rights were granted.
@@ -357,10 +364,10 @@ impl Attempt<'_> {
                 meta_of_headers(owner, headers.clone(), user_metadata.clone())
             }
             // A website redirect is not copied. Like an ACL, it must be requested with each copy.
-            CopyMetadata::Copy | CopyMetadata::Amend(_) => ObjectMeta {
+            CopyMetadata::Copy | CopyMetadata::Amend(_) | CopyMetadata::Merge { .. } => ObjectMeta {
                 owner: owner.clone(),
                 headers: StandardHeaders { website_redirect: None, ..copy.metadata.amend(self.found.headers()) },
-                user: source.user.clone(),
+                user: copy.metadata.merge(&source.user)?,
                 ..ObjectMeta::default()
             },
         };
@@ -373,6 +380,7 @@ impl Attempt<'_> {
             CopyTags::Replace(tags) => tags.clone(),
         };
         let symlink_target = source.symlink_target.clone().filter(|_| self.is_update);
-        Ok(with_settings(bucket, ObjectMeta { symlink_target, ..base }, tags, &copy.settings))
+        let large = source.large.clone().filter(|_| self.is_update);
+        Ok(with_settings(bucket, ObjectMeta { symlink_target, large, ..base }, tags, &copy.settings))
     }
 }

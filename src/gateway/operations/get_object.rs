@@ -10,6 +10,7 @@ use cairn_types::s3::ETag;
 use super::Serve;
 use crate::access::{AdmittedReply, AuthorisedBucket, OnDownload, WhenFound};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::steps::byte_ranges::download_ranges;
 use crate::steps::download::{bytes_of, describe, start_of};
 use crate::steps::encryption::unlocked;
 use crate::steps::image::download_image;
@@ -36,6 +37,8 @@ impl Serve for GetObject {
         let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
         let (output, bytes) = if let Some(process) = &read.process {
             download_image(exchange, bucket, read, process, &found).await?
+        } else if !read.ranges.is_empty() {
+            download_ranges(bucket, read, &found).await?
         } else {
             let output = describe(bucket, read, &found).await?;
             let bytes = bytes_of(&found, output.bytes).await?;
@@ -67,6 +70,7 @@ fn refuse_replaced(exchange: &Exchange, etag: &ETag) -> Result<(), S3Error> {
 pub(super) fn download_start(read: &ObjectRead) -> BodyRange {
     match &read.selection {
         _ if read.process.is_some() => BodyRange::From(0),
+        _ if let Some(first) = read.ranges.first() => start_of(*first),
         RequestedBytes::Whole => BodyRange::From(0),
         RequestedBytes::Range(range) => start_of(*range),
         RequestedBytes::Part(number) => BodyRange::FromPart(u32::from(number.get()) - 1),

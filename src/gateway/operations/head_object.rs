@@ -43,7 +43,7 @@ impl Serve for HeadObject {
                 found.named().version(),
                 Some(output.bytes.len),
             );
-            return Ok(found.reply(HeadObjectOutput { head: output.head }));
+            return Ok(found.reply(HeadObjectOutput::from(output)));
         }
         // The answer has no body, so the data key is needed only to decrypt the checksum.
         match read.checksum_mode {
@@ -66,6 +66,6 @@ impl Serve for HeadObject {
             found.named().version(),
             Some(output.bytes.len),
         );
-        Ok(found.reply(HeadObjectOutput { head: output.head }))
+        Ok(found.reply(HeadObjectOutput::from(output)))
     }
 }

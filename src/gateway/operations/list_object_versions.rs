@@ -17,6 +17,7 @@ use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, ret
 use crate::request::{Body, ConditionSource, Exchange, Owners, Reply};
 use crate::steps::facts::{object_type, restore_status, shown_tier};
 use crate::steps::listed_metadata::{ListedObject, add_metadata};
+use crate::steps::listed_segments::join_dynamic;
 use crate::steps::listing;
 
 impl Serve for ListObjectVersions {
@@ -57,6 +58,7 @@ impl Serve for ListObjectVersions {
         if self.with_metadata {
             is_truncated |= add_metadata(exchange, &self.bucket, &mut entries, object_of).await?;
         }
+        is_truncated |= join_dynamic(bucket, &mut entries, object_of).await?;
         let versions = entries.iter().filter(|entry| matches!(entry, VersionListEntry::Version(_))).count();
         let next_id = versions.checked_sub(1).and_then(|last| foreign_orders[last]).map(VersionId::Ordered);
         Ok(ListObjectVersionsOutput { request: self, entries, is_truncated, next_id, passed }.into())
@@ -103,7 +105,10 @@ fn entry(
         tier: shown_tier(objects, listed.class),
         restore: restore_status(listed.restore.as_deref().filter(|_| scope.with_restore_status), now),
         metadata: None,
+        content_type: None,
+        large: None,
     };
+    let object = listing::with_manifest(object, listed.large.as_deref());
     VersionEntry::Object { version_id, is_latest, object }
 }
 

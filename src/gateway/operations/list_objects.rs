@@ -5,8 +5,10 @@ use cairn_s3::operation::{ListObjects, ListObjectsOutput};
 use cairn_s3::{S3Error, S3ErrorCode};
 
 use super::Serve;
+use super::list_objects_v2::object_of;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
+use crate::steps::listed_segments::join_dynamic;
 use crate::steps::listing;
 
 impl Serve for ListObjects {
@@ -30,9 +32,10 @@ impl Serve for ListObjects {
     ) -> Result<Reply<Self::Output>, S3Error> {
         let query = listing::request(&self.scope, listing::position(self.position()), self.max_keys);
         let page = retry_on_change!(bucket, bucket.list_objects(query.clone()))?;
-        let is_truncated = page.next.is_some();
+        let mut is_truncated = page.next.is_some();
         let owners = listing::owners_of(exchange, &page).await;
-        let entries = listing::object_entries(page, &self.scope, Some(&owners), bucket);
+        let mut entries = listing::object_entries(page, &self.scope, Some(&owners), bucket);
+        is_truncated |= join_dynamic(bucket, &mut entries, object_of).await?;
         if is_truncated && entries.is_empty() {
             // Clients go on after the last key, so they would take an empty page for the end.
             let message = "The listing must skip too many keys of the bucket's source. Use ListObjectsV2.";

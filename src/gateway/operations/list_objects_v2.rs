@@ -9,6 +9,7 @@ use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn, retry_on_change};
 use crate::request::{Body, ConditionSource, Exchange, Reply};
 use crate::steps::listed_metadata::{ListedObject, add_metadata};
+use crate::steps::listed_segments::join_dynamic;
 use crate::steps::listing;
 
 impl Serve for ListObjectsV2 {
@@ -31,7 +32,11 @@ impl Serve for ListObjectsV2 {
         _: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let query = listing::request(&self.scope, listing::position(self.position()), self.max_keys);
-        let page = retry_on_change!(bucket, bucket.list_objects(query.clone()))?;
+        let page = if self.scope.with_content_type {
+            retry_on_change!(bucket, bucket.list_typed_objects(query.clone()))?
+        } else {
+            retry_on_change!(bucket, bucket.list_objects(query.clone()))?
+        };
         let mut is_truncated = page.next.is_some();
         let mut resume = page.next.as_ref().and_then(listing::page_start);
         let owners = if self.fetch_owner { Some(listing::owners_of(exchange, &page).await) } else { None };
@@ -39,11 +44,14 @@ impl Serve for ListObjectsV2 {
         if self.with_metadata && add_metadata(exchange, &self.bucket, &mut entries, object_of).await? {
             (is_truncated, resume) = (true, None);
         }
+        if !self.scope.with_content_type && join_dynamic(bucket, &mut entries, object_of).await? {
+            (is_truncated, resume) = (true, None);
+        }
         Ok(ListObjectsV2Output { request: self, entries, is_truncated, resume }.into())
     }
 }
 
-fn object_of(entry: &mut ListEntry) -> Option<ListedObject<'_>> {
+pub(super) fn object_of(entry: &mut ListEntry) -> Option<ListedObject<'_>> {
     match entry {
         ListEntry::Object(object) => Some((object, None)),
         ListEntry::CommonPrefix(_) => None,

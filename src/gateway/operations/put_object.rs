@@ -1,10 +1,12 @@
 //! `PUT /bucket/key`: stores an object. The answer is sent after the version is durable and visible.
 //!
-//! Two special kinds of PUT have their own files: `append` and `archive`.
+//! Three special kinds of PUT have their own files: `append`, `archive` and `manifest`.
 
 pub(super) mod append;
 mod archive;
+mod manifest;
 
+use cairn_catalog::rows::LargeBody;
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::{NewEncryption, shown_encryption};
 use cairn_objects::PutRequest;
@@ -48,6 +50,9 @@ impl Serve for PutObject {
         body: Body<'_>,
     ) -> Result<Reply<Self::Output>, S3Error> {
         let payload = body.into_payload();
+        if let Some(manifest) = self.manifest.take() {
+            return Box::pin(manifest::store(exchange, bucket, self, *manifest, payload)).await.map(Reply::from);
+        }
         if let Some(callback) = self.callback.take() {
             return Box::pin(store_and_call_back(exchange, bucket, self, payload, &callback)).await.map(Reply::new);
         }
@@ -112,7 +117,7 @@ async fn store_version(
     let encryption = new_encryption(exchange, bucket, &put.settings.encryption).await?;
     require_room(bucket, &put.key, NewBytes::Version(&put.precondition), payload.length()).await?;
     let body = stage_body(exchange, bucket, &put, encryption.as_ref(), payload).await?;
-    let published = publish(bucket, put, &protection, encryption, &body, None).await?;
+    let published = publish(bucket, put, &protection, encryption, &body, NewKind::Object).await?;
     Ok(Stored { order: published.order, size: body.staged.measured().size, output: output(published, &body) })
 }
 
@@ -137,6 +142,13 @@ pub(super) struct NewVersion {
     expiration: Option<RemovalNotice>,
 }
 
+pub(super) enum NewKind {
+    Object,
+    /// Holds the target.
+    Symlink(ObjectKey),
+    Manifest(Box<LargeBody>),
+}
+
 /// Makes the staged body visible as the latest version of its key, if the request's condition holds.
 pub(super) async fn publish(
     bucket: &mut AuthorisedBucket,
@@ -144,10 +156,14 @@ pub(super) async fn publish(
     protection: &Protection,
     encryption: Option<NewEncryption>,
     body: &StagedBody,
-    symlink_target: Option<ObjectKey>,
+    kind: NewKind,
 ) -> Result<NewVersion, S3Error> {
     let mut meta = new_meta(bucket, &protection.writer, put.headers, put.user_metadata, put.tags, &put.settings);
-    meta.symlink_target = symlink_target;
+    match kind {
+        NewKind::Object => {}
+        NewKind::Symlink(target) => meta.symlink_target = Some(target),
+        NewKind::Manifest(large) => meta.large = Some(large),
+    }
     meta.encryption = encryption.map(|new| new.row);
     let request = PutRequest { key: put.key, precondition: put.precondition.clone(), meta, checksum: body.checksum };
     let published = protection.publish(bucket, &request, &body.staged).await;
@@ -166,7 +182,9 @@ pub(super) fn output(version: NewVersion, body: &StagedBody) -> PutObjectOutput 
     let measured = body.staged.measured();
     let checksum = body.checksum.map_or(measured.crc64_nvme, |sent| sent.value);
     PutObjectOutput {
+        last_modified: Some(UnixMillis(version.order.time)),
         etag: body.staged.etag(),
+        md5: Some(measured.md5()),
         crc64: Some(measured.crc64_xz),
         checksum: Some(ObjectChecksum::FullObject(checksum)),
         version_id: version.id,

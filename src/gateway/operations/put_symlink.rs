@@ -11,7 +11,7 @@ use cairn_types::s3::ETag;
 use futures::stream;
 
 use super::Serve;
-use super::put_object::{output, publish};
+use super::put_object::{NewKind, output, publish};
 use crate::access::{AuthorisedBucket, DecidedBeforeServing};
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, StagedBody};
 use crate::steps::encryption::{new_encryption, seal_for_object};
@@ -77,6 +77,6 @@ async fn store_link(
     // Listings and the comparison of replicas tell links apart by this ETag.
     let etag = ETag::new(Md5Digest::of(target.as_bytes()).to_hex());
     let body = StagedBody { staged: staged.map_err(CallFailure::from)?.with_etag(etag), checksum: None };
-    let published = publish(bucket, put, &protection, encryption, &body, Some(target)).await?;
+    let published = publish(bucket, put, &protection, encryption, &body, NewKind::Symlink(target)).await?;
     Ok(output(published, &body))
 }

@@ -4,7 +4,7 @@
 use cairn_bucket_logs::OperationLabel;
 use cairn_catalog::command::{ETagCondition, HttpConditions};
 use cairn_catalog::query::BodyRange;
-use cairn_catalog::rows::{ObjectMeta, VersionRow, VersioningMode};
+use cairn_catalog::rows::{LargeBody, ObjectMeta, VersionRow, VersioningMode};
 use cairn_imports::through::IfMissing;
 use cairn_model::buckets::Freshness;
 use cairn_model::encryption::NewEncryption;
@@ -24,6 +24,7 @@ use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::{acl_headers, acl_of_private_replica};
 use crate::steps::acl_rights::SharedObject;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption, stage_encrypted_copy};
+use crate::steps::manifest::require_for_stored;
 use crate::steps::preconditions::etag_condition;
 use crate::steps::symlink::{Link, require_for_link};
 
@@ -143,6 +144,9 @@ async fn try_rename(
         bucket.require_for_attempt(right).await?;
     }
     check_kept_attributes(bucket, &request.key, &source.meta).await?;
+    if let Some(large) = source.large() {
+        require_for_stored(bucket, &request.source, large).await?;
+    }
     let lock = admit_inherited(bucket, source.meta.clone(), source.meta.lock.as_ref())?;
     bucket.prepare_removal(&request.source, &source.id()).await?;
     if request.conditions != HttpConditions::default() {
@@ -187,9 +191,10 @@ async fn encrypted_copy(
     }
     let staged = stage_encrypted_copy(bucket, &request.key, &readable, &encryption).await?;
     bucket.confirm_caller().await?;
-    // The ETag of a symlink stands for its target's key, not for its empty body.
-    let staged =
-        if source.meta.symlink_target.is_some() { staged.with_etag(source.facts.etag.clone()) } else { staged };
+    // The ETag of a symlink stands for its target's key, not for its empty body. That of a manifest stands for its
+    // segments.
+    let keeps_etag = source.meta.symlink_target.is_some() || matches!(source.large(), Some(LargeBody::Static(_)));
+    let staged = if keeps_etag { staged.with_etag(source.facts.etag.clone()) } else { staged };
     Ok(Some(EncryptedCopy { source: source.order, staged, encryption }))
 }
 

@@ -56,6 +56,7 @@ impl Serve for UploadPart {
         let measured = staged.measured();
         let output = UploadPartOutput {
             etag: measured.etag(),
+            md5: Some(measured.md5()),
             crc64: measured.crc64_xz,
             checksum: checksum.map(|sent| sent.value).or(measured.requested_checksum).unwrap_or(measured.crc64_nvme),
             encryption: shown_encryption(encryption, self.encryption.customer_key()),

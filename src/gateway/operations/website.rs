@@ -163,7 +163,7 @@ impl Visit<'_> {
         }
         if self.is_head() {
             check_customer_key(found.version().meta.encryption.as_ref(), None)?;
-            return Ok(Reply::from(HeadObjectOutput { head: describe(bucket, read, &found).await?.head })
+            return Ok(Reply::from(HeadObjectOutput::from(describe(bucket, read, &found).await?))
                 .into_answer(&self.exchange.facts.head()));
         }
         let found = unlocked(self.exchange, found, None).await?;

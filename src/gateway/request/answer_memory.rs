@@ -28,7 +28,7 @@ use parking_lot::Mutex;
 
 use crate::limits::{
     ANSWER_BYTES_UNCOUNTED, ANSWER_HOLD_MAX, ANSWER_PIECE_BYTES, ANSWER_QUEUES, ANSWER_SEARCH_PAUSE, ANSWER_STALL_MAX,
-    ANSWER_WAIT_MAX,
+    ANSWER_WAIT_MAX, SEGMENT_LISTS_BYTES_MAX,
 };
 
 /// The caller for whom an answer is kept.
@@ -54,6 +54,8 @@ struct Share {
     /// For each queue, the part of `budget` that its requests may reserve.
     quotas: [ByteBudget; ANSWER_QUEUES],
     unsent: Mutex<UnsentAnswers>,
+    /// For the lists of segments of large objects. A download holds its list for long, so answers must not wait for it.
+    segment_lists: ByteBudget,
 }
 
 #[derive(Default)]
@@ -101,6 +103,15 @@ impl AnswerMemory {
         AnswerRoom { share: Arc::clone(share), bytes: 0, permits: Vec::new() }
     }
 
+    /// Reserves memory for the list of segments of a large object.
+    ///
+    /// # Errors
+    /// `SlowDown`
+    pub(crate) fn hold_segment_list(&self, is_anonymous: bool, bytes: u64) -> Result<BytePermit, S3Error> {
+        let share = if is_anonymous { &self.anonymous } else { &self.authenticated };
+        share.segment_lists.try_take(bytes).ok_or_else(|| S3ErrorCode::SlowDown.into())
+    }
+
     /// Waits for a room of `bytes`.
     ///
     /// # Errors
@@ -134,6 +145,7 @@ impl Share {
             queues: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
             quotas: std::array::from_fn(|_| ByteBudget::new(capacity / 2)),
             unsent: Mutex::default(),
+            segment_lists: ByteBudget::new(SEGMENT_LISTS_BYTES_MAX),
         })
     }
 

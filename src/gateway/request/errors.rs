@@ -149,6 +149,7 @@ impl From<StreamError> for CallFailure {
             // The version was replaced while it was read. The client's next attempt reads the new one.
             StreamError::VersionGone => S3ErrorCode::ServiceUnavailable.into(),
             StreamError::Archived(class) => cairn_s3::restore::archived(class),
+            StreamError::Segment(error) => error,
             StreamError::Tier(failure) if failure.kind == ErrorKind::Corrupt => S3Error::with_message(
                 log_and_convert(&StreamError::Tier(failure)).code,
                 "The tier has lost or changed the bytes of this object, or they need a cluster key that is lost.",

@@ -1,10 +1,10 @@
 //! The steps that downloads share: the headers and the bytes of their answer.
 
 use cairn_catalog::query::BodyRange;
-use cairn_catalog::rows::ObjectLock;
+use cairn_catalog::rows::{LargeBody, ObjectLock};
 use cairn_http_server::http1::{BodyCut, ResponseBody};
 use cairn_model::encryption::shown_encryption;
-use cairn_objects::BodyStream;
+use cairn_objects::{BodyStream, StreamError};
 use cairn_policy::Action;
 use cairn_replication::rules::shown_replication;
 use cairn_s3::S3Error;
@@ -30,6 +30,11 @@ pub(crate) async fn describe(
     let part = part_facts(bucket, read, found).await?;
     let mut facts = object_facts(bucket.configuration(), found);
     facts.settings = shown_settings(bucket, read, found);
+    if read.keeps_manifest
+        && let Some(LargeBody::Static(manifest)) = found.version().large()
+    {
+        facts.etag = manifest.own_etag.clone();
+    }
     // The closure can ignore its argument: `part_facts` has already looked up the one part that the request names.
     read.answer(&facts, |_part_number| part)
 }
@@ -86,7 +91,7 @@ async fn part_checksum(
 fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found: &Admitted) -> ShownSettings {
     let key = &read.key;
     // These two differ if a symlink was followed.
-    let (named, content) = (found.named(), found.version());
+    let (named, content) = (found.named_as_stored(), found.version());
     let version = named.version();
     let meta = &version.meta;
     let redirect = content.meta.headers.website_redirect.as_ref().and_then(|bytes| std::str::from_utf8(bytes).ok());
@@ -154,12 +159,15 @@ pub(crate) async fn bytes_of(found: &Admitted, range: ByteRange) -> Result<Respo
         first => {
             let retrieval = found.retrieval().clone();
             let rest = stream.map(move |piece| {
-                piece.inspect(|piece| retrieval.count(piece.len() as u64)).map_err(|error| {
-                    tracing::warn!(%error, "a body cannot be read to its end; the connection is closed");
-                    BodyCut
-                })
+                piece.inspect(|piece| retrieval.count(piece.len() as u64)).map_err(|error| cut(&error))
             });
             Ok(ResponseBody::Stream { first, rest: Box::pin(rest), left: range.len })
         }
     }
+}
+
+/// Handles a read that fails after the status was sent.
+pub(super) fn cut(error: &StreamError) -> BodyCut {
+    tracing::warn!(%error, "a body cannot be read to its end; the connection is closed");
+    BodyCut
 }

@@ -110,7 +110,7 @@ pub(crate) fn describe_for_console(
     if !matches!(exchange.facts.parts.extensions.get(), Some(KnownHost::Console)) {
         return;
     }
-    let stored = found.named().version();
+    let stored = found.named_as_stored().version();
     let effect = match versioning() {
         VersioningMode::Enabled => "adds-version",
         _ if stored.null => "replaces",

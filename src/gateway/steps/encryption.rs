@@ -131,7 +131,7 @@ pub(crate) async fn unlocked(
     let encryption = found.version().meta.encryption.as_ref();
     require_use_of_stored_key(exchange, Action::KmsDecrypt, encryption)?;
     let key = exchange.gateway.vault().unlock(encryption, customer, caller_account(exchange)).await?;
-    found.with_key(key)
+    found.with_key(key, customer)
 }
 
 /// Like [`unlocked`], but leaves the version locked if its key is denied, disabled or out of reach.
@@ -141,7 +141,7 @@ pub(crate) async fn unlocked_if_possible(exchange: &Exchange, found: Admitted) -
         return Ok(found);
     }
     match exchange.gateway.vault().unlock(encryption, None, caller_account(exchange)).await {
-        Ok(key) => found.with_key(key),
+        Ok(key) => found.with_key(key, None),
         Err(_) => Ok(found),
     }
 }

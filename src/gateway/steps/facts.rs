@@ -1,11 +1,12 @@
 //! Turns a stored version into the facts that answers show.
 
-use cairn_catalog::rows::{BodyFacts, ChecksumForm, RestoreState, VersionRow};
+use cairn_catalog::rows::{BodyFacts, ChecksumForm, LargeBody, RestoreState, VersionRow};
 use cairn_model::buckets::Bucket;
 pub(crate) use cairn_model::buckets::object_type;
 use cairn_objects::{Objects, checksum_value};
 use cairn_s3::checksum::{ObjectChecksum, UploadChecksum};
 use cairn_s3::header::UserMetadata;
+use cairn_s3::large_object::LargeObject;
 use cairn_s3::response::{ObjectFacts, ShownSettings};
 use cairn_s3::restore::RestoreStatus;
 use cairn_types::UnixMillis;
@@ -38,9 +39,19 @@ pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
         checksum: object_checksum(&version.facts, parts_count),
         crc64: version.facts.crc64_xz,
         object_type: object_type(named.kind, &version.facts.etag),
+        large: version.large().map(large_object),
         parts_count,
         version_id: bucket.shown_id(named.id()),
         settings: ShownSettings::default(),
+    }
+}
+
+pub(crate) fn large_object(large: &LargeBody) -> LargeObject {
+    match large {
+        LargeBody::Static(_) => LargeObject::Static,
+        LargeBody::Dynamic(place) => {
+            LargeObject::Dynamic { container: place.bucket.clone(), prefix: place.prefix.as_str().to_owned() }
+        }
     }
 }
 

@@ -2,13 +2,15 @@
 
 use bytes::Bytes;
 use cairn_catalog::query::{ListPosition, ListedObject};
+use cairn_catalog::rows::LargeBody;
 use cairn_model::buckets::Freshness;
 use cairn_objects::{ListPage, ListRequest, Objects};
+use cairn_s3::large_object::ListedManifest;
 use cairn_s3::operation::{ListScope, PageStart};
 use cairn_s3::response::{ListEntry, ObjectEntry};
 use cairn_types::UnixMillis;
 
-use super::facts::{listed_checksum, object_type, restore_status, shown_tier};
+use super::facts::{large_object, listed_checksum, object_type, restore_status, shown_tier};
 use crate::access::AuthorisedBucket;
 use crate::request::{Exchange, Owners};
 
@@ -91,7 +93,7 @@ fn object_entry(
     now: UnixMillis,
 ) -> ObjectEntry {
     let summary = listed.summary;
-    ObjectEntry {
+    let entry = ObjectEntry {
         key: listed.key.as_str().to_owned(),
         size: summary.size,
         object_type: object_type(summary.kind, &summary.etag),
@@ -103,7 +105,25 @@ fn object_entry(
         tier: shown_tier(objects, summary.class),
         restore: restore_status(summary.restore.as_deref().filter(|_| scope.with_restore_status), now),
         metadata: None,
-    }
+        content_type: listed.content_type,
+        large: None,
+    };
+    with_manifest(entry, summary.large.as_deref())
+}
+
+/// Marks the entry of a manifest, and gives a static one the size of its joined segments.
+#[inline]
+pub(crate) fn with_manifest(mut entry: ObjectEntry, large: Option<&LargeBody>) -> ObjectEntry {
+    let Some(large) = large else { return entry };
+    let own_etag = match large {
+        LargeBody::Static(manifest) => {
+            entry.size = manifest.size;
+            manifest.own_etag.clone()
+        }
+        LargeBody::Dynamic(_) => entry.etag.clone(),
+    };
+    let large = Some(Box::new(ListedManifest { object: large_object(large), own_etag }));
+    ObjectEntry { large, checksum: None, ..entry }
 }
 
 /// Converts a common prefix to text. The prefix is valid UTF-8: it is an object key cut off after a delimiter, so the

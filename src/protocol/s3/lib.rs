@@ -31,6 +31,7 @@ pub mod form;
 mod head;
 pub mod header;
 pub mod inventory;
+pub mod large_object;
 pub mod lifecycle;
 pub mod limits;
 pub mod lock;

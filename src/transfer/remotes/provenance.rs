@@ -4,9 +4,11 @@ use std::fmt;
 
 use bytes::Bytes;
 use cairn_catalog::limits::FOREIGN_ID_BYTES_MAX;
+use cairn_catalog::rows::{LargeBody, SegmentPrefix, StaticManifest};
 use cairn_s3::address::percent_decode;
 use cairn_s3::auth::uri_encode_path;
-use cairn_types::{BucketId, ClusterId, ForeignId, ObjectKey, UnixMillis, VersionId};
+use cairn_types::s3::{ETag, ETagKind};
+use cairn_types::{BucketId, BucketName, ClusterId, ForeignId, ObjectKey, UnixMillis, VersionId};
 use sha2::{Digest, Sha256};
 
 use crate::head::{ObjectHead, md5_from_hex, unquoted};
@@ -22,6 +24,9 @@ const OPAQUE: &str = "cairn-opaque-etag";
 
 /// The name of a value that is present only for a symlink.
 const SYMLINK_TARGET: &str = "cairn-symlink-target";
+
+/// The name of a value that is present only for the manifest of a large object.
+const MANIFEST: &str = "cairn-manifest";
 
 /// The name of the digest of the copy's key and size.
 const KEY_DIGEST: &str = "cairn-key-digest";
@@ -66,6 +71,8 @@ pub struct Provenance {
     pub has_opaque_etag: bool,
     /// Set if the version is a symlink. Its copy is an empty object.
     pub symlink_target: Option<ObjectKey>,
+    /// Set if the version is the manifest of a large object. Its copy has only the manifest's own bytes.
+    pub large: Option<Box<LargeBody>>,
 }
 
 impl Provenance {
@@ -106,6 +113,10 @@ impl Provenance {
                 Some(text) => Some(ObjectKey::parse(percent_decode(text).ok()?.into_owned()).ok()?),
                 None => None,
             },
+            large: match value(MANIFEST) {
+                Some(text) => Some(Box::new(parse_manifest(text)?)),
+                None => None,
+            },
         })
     }
 
@@ -124,6 +135,7 @@ impl Provenance {
         if let Some(target) = &self.symlink_target {
             user.push((SYMLINK_TARGET.to_owned(), uri_encode_path(target.as_bytes()).into()));
         }
+        user.extend(self.large.as_deref().map(|large| (MANIFEST.to_owned(), manifest_text(large).into())));
         user.push((KEY_DIGEST.to_owned(), key_digest(key, size).into()));
         user.sort();
     }
@@ -139,13 +151,44 @@ pub fn imported_id(text: &str) -> VersionId {
     id.unwrap_or_else(|| VersionId::Foreign(ForeignId::substitute_for(text)))
 }
 
+fn manifest_text(large: &LargeBody) -> String {
+    match large {
+        LargeBody::Dynamic(place) => format!("dynamic {} {}", place.bucket, uri_encode_path(place.prefix.as_bytes())),
+        LargeBody::Static(StaticManifest { size, own_etag, segments, depth, .. }) => {
+            let kind = if own_etag.kind == ETagKind::Md5 { "md5" } else { "opaque" };
+            format!("static {size} {segments} {depth} {kind} {own_etag}")
+        }
+    }
+}
+
+fn parse_manifest(text: &str) -> Option<LargeBody> {
+    match *text.split(' ').collect::<Vec<_>>() {
+        ["dynamic", bucket, prefix] => Some(LargeBody::Dynamic(SegmentPrefix {
+            bucket: BucketName::parse(bucket).ok()?,
+            prefix: ObjectKey::parse(percent_decode(prefix).ok()?.into_owned()).ok()?,
+            ..SegmentPrefix::default()
+        })),
+        ["static", size, segments, depth, kind @ ("md5" | "opaque"), etag] => Some(LargeBody::Static(StaticManifest {
+            size: size.parse().ok()?,
+            segments: segments.parse().ok()?,
+            depth: depth.parse().ok()?,
+            own_etag: ETag {
+                kind: if kind == "md5" { ETagKind::Md5 } else { ETagKind::Opaque },
+                text: md5_from_hex(etag)?.to_hex(),
+            },
+            ..StaticManifest::default()
+        })),
+        _ => None,
+    }
+}
+
 fn key_digest(key: &[u8], size: u64) -> String {
     hex::encode(&Sha256::new().chain_update(size.to_be_bytes()).chain_update(key).finalize()[..8])
 }
 
 fn strip(user: &mut Vec<(String, Bytes)>) {
     user.retain(|(name, _)| {
-        ![OPAQUE, KEY_DIGEST, SYMLINK_TARGET, LEFT_OUT_METADATA].contains(&name.as_str())
+        ![OPAQUE, KEY_DIGEST, SYMLINK_TARGET, MANIFEST, LEFT_OUT_METADATA].contains(&name.as_str())
             && !NAMES.contains(&name.as_str())
     });
 }
@@ -155,6 +198,16 @@ mod tests {
     use bytes::Bytes;
 
     use super::{BucketIdentity, ObjectHead, Provenance, UnixMillis, VersionId};
+
+    #[test]
+    fn a_manifest_keeps_its_text() {
+        for text in ["dynamic bkt a%20b/", "static 9 3 1 md5 d41d8cd98f00b204e9800998ecf8427e"] {
+            assert_eq!(super::parse_manifest(text).as_ref().map(super::manifest_text).as_deref(), Some(text));
+        }
+        for text in ["", "dynamic bkt", "dynamic bkt ", "static 9 3 1 md5 e"] {
+            assert_eq!(super::parse_manifest(text), None, "{text}");
+        }
+    }
 
     #[test]
     fn a_provenance_keeps_its_layout_and_an_incomplete_one_stays_plain_metadata() {
@@ -189,6 +242,7 @@ mod tests {
             etag: "a".repeat(32),
             has_opaque_etag: false,
             symlink_target: None,
+            large: None,
         };
         original.write(b"a", 3, &mut head.user);
         assert_eq!(Provenance::of_copy(b"a", &head), Some(original));

@@ -48,6 +48,17 @@ impl Objects {
         self.walk(bucket, request, ask, ShardPage::of_objects).await
     }
 
+    /// Works like [`Self::list_objects`], and adds the content type of each object.
+    #[boxed]
+    pub async fn list_typed_objects(
+        &self,
+        bucket: &BucketView,
+        request: ListRequest,
+    ) -> Result<ListPage<ListedObject>, ObjectError> {
+        let ask = |list: PagedList| ListObjects { list, with_content_type: true, ..ListObjects::default() };
+        self.walk(bucket, request, ask, ShardPage::of_objects).await
+    }
+
     /// Lists the keys that have versions or tombstones. Common prefixes are among the page's entries.
     #[boxed]
     pub async fn list_key_states(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
 use cairn_catalog::query::{BodyRange, Delivery, LookupTarget, LookupVersion, PartFound, VersionFound};
-use cairn_catalog::rows::{PartIndex, PartPlace, PartRow, UploadPlace, VersionKind, VersionRow};
+use cairn_catalog::rows::{BodyFacts, PartIndex, PartPlace, PartRow, UploadPlace, VersionKind, VersionRow};
 use cairn_encryption::{SealingKey, SegmentLengths};
 use cairn_metadata::{OpenRead, Route};
 use cairn_runtime::boxed;
@@ -34,7 +34,7 @@ pub struct ReadRequest {
     pub body: BodyRange,
 }
 
-/// The bytes of a version that another store has, such as the source of a migration.
+/// The bytes of a version that are somewhere else: at the source of a migration, or in the segments of a large object.
 pub trait ForeignBody: Send + Sync {
     /// Streams a range that is not empty and lies within the body. Every wait has a time limit.
     fn read(&self, range: Range<u64>) -> BoxStream<'static, Result<Bytes, StreamError>>;
@@ -48,6 +48,7 @@ pub trait ForeignBody: Send + Sync {
 
 /// A version, and the beginning of its manifest. While this value or one of its streams exists, the garbage collector
 /// keeps the version's bytes, even if the version is deleted.
+#[derive(Clone)]
 pub struct OpenVersion {
     core: Arc<Core>,
     scope: KeyScope,
@@ -131,7 +132,17 @@ impl OpenVersion {
         Self { open: None, is_background: true, ..self }
     }
 
-    /// Returns whether the version comes from [`Objects::open_foreign`], so that no shard knows it.
+    /// Presents this version with other bytes, which `facts` describe. They need no key.
+    #[must_use]
+    pub fn with_body(mut self, facts: BodyFacts, body: Arc<dyn ForeignBody>) -> Self {
+        self.found.stretches.clear();
+        self.found.stored_length = facts.size;
+        self.found.version.facts = facts;
+        Self { open: None, foreign: Some(body), ..self }
+    }
+
+    /// Returns whether the version comes from [`Objects::open_foreign`] or [`Self::with_body`], so that no shard knows
+    /// its bytes.
     pub fn is_foreign(&self) -> bool {
         self.foreign.is_some()
     }

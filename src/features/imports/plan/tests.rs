@@ -155,6 +155,7 @@ impl Key {
             etag: "e".to_owned(),
             has_opaque_etag: false,
             symlink_target: None,
+            large: None,
         };
         self.clues.provenances.entry(at).or_insert(original)
     }

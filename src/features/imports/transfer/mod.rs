@@ -152,6 +152,7 @@ impl<'a> Transfer<'a> {
             foreign_id: if let VersionId::Foreign(id) = id { Some(id.clone()) } else { None },
             kind: match self.description.meta.symlink_target {
                 _ if self.entry.is_marker() => VersionKind::DeleteMarker,
+                _ if self.description.meta.large.is_some() => VersionKind::Manifest,
                 Some(_) => VersionKind::Symlink,
                 None => VersionKind::Object,
             },

@@ -99,6 +99,21 @@ impl<C: ObjectCheck> AuthorisedBucket<C> {
         }
     }
 
+    /// Works like [`Self::list_objects`], and adds the content types of the objects that are stored here.
+    #[boxed]
+    pub(crate) async fn list_typed_objects(&self, request: ListRequest) -> Result<ListPage<ListedObject>, CallFailure> {
+        let Some(overlay) = self.migration() else {
+            return Ok(self.objects().list_typed_objects(&self.view(), request).await?);
+        };
+        let mut page = overlay.list(request.clone()).await?;
+        let stored = self.objects().list_typed_objects(&self.view(), request).await?.entries;
+        for entry in &mut page.entries {
+            let same = stored.binary_search_by(|other| other.key.cmp(&entry.key)).ok().map(|at| &stored[at]);
+            entry.content_type = same.filter(|same| same.order == entry.order).and_then(|it| it.content_type.clone());
+        }
+        Ok(page)
+    }
+
     /// Makes one attempt to list versions. During a migration, a page with a successor can be short or empty.
     pub(crate) async fn list_versions(&self, request: ListRequest) -> Result<ListPage<ListedVersion>, CallFailure> {
         let stored_only = self.exchange.facts.parts.headers.get(STORED_ONLY).map(|value| value.as_bytes());

@@ -4,7 +4,9 @@
 //! This saves a second lookup, and the decision is about exactly the version that is served.
 
 mod frozen;
+mod joined;
 mod retrieval;
+mod segments;
 mod styled_key;
 mod symlink;
 
@@ -17,13 +19,17 @@ use cairn_encryption::SealingKey;
 use cairn_imports::through::{IfMissing, Lookup, Overlay};
 use cairn_objects::{OpenVersion, ReadRequest};
 use cairn_policy::{Action, Decision, Denied};
+use cairn_s3::encryption::CustomerKey;
 use cairn_s3::operation::ObjectTarget;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::{Permission, StorageClass};
 use cairn_types::{ObjectKey, VersionId};
 use futures::future::BoxFuture;
 
+use self::joined::Joined;
+pub(crate) use self::joined::too_intricate;
 use self::retrieval::Retrieval;
+pub(crate) use self::segments::{NamedBy, SegmentFinder};
 pub(in crate::access) use self::styled_key::KeyMeaning;
 pub(crate) use self::symlink::Symlinks;
 use super::{AuthorisedBucket, ObjectCheck, retry_on_change};
@@ -41,6 +47,8 @@ pub(crate) struct WhenFound {
     /// right is added later, the rights are checked against this state.
     checked_state: Option<TargetState>,
     key_meaning: KeyMeaning,
+    /// Whether the object is only a segment of the one that the request is about.
+    is_for_segment: bool,
 }
 
 impl ObjectCheck for WhenFound {
@@ -80,6 +88,8 @@ pub(crate) struct Admitted {
     /// The symlink that has led to `found`.
     link: Option<Box<OpenVersion>>,
     retrieval: Retrieval,
+    /// Set if `found` is a manifest that shows the bytes of its segments.
+    joined: Option<Joined>,
 }
 
 /// A reply about an [`Admitted`] version. Only [`Admitted::reply`] makes one.
@@ -92,8 +102,12 @@ impl Admitted {
         AdmittedReply(reply.into())
     }
 
-    /// Adds the data key of an encrypted version, so that its bytes and checksums can be read.
-    pub(crate) fn with_key(self, key: Option<SealingKey>) -> Result<Self, S3Error> {
+    /// Adds the data key of an encrypted version, so that its bytes and checksums can be read. A large object keeps
+    /// `customer` for its segments.
+    pub(crate) fn with_key(self, key: Option<SealingKey>, customer: Option<&CustomerKey>) -> Result<Self, S3Error> {
+        if let Some(joined) = &self.joined {
+            joined.unlock(key.clone(), customer);
+        }
         Ok(Self { found: self.found.unlocked(key).map_err(CallFailure::from)?, ..self })
     }
 }
@@ -114,7 +128,7 @@ impl<T> From<AdmittedReply<T>> for Reply<T> {
 
 impl AuthorisedBucket<WhenFound> {
     /// Finds a version that is not a delete marker, and checks the request's rights on that version. Follows a
-    /// symlink.
+    /// symlink, and the manifest of a large object.
     ///
     /// # Errors
     /// - `AccessDenied` if the caller lacks a right.
@@ -129,7 +143,7 @@ impl AuthorisedBucket<WhenFound> {
         self.find_with(Symlinks::Follow, key, version_id, body).await
     }
 
-    /// Works like [`Self::find_object`], and lets the caller choose whether to follow a symlink.
+    /// Works like [`Self::find_object`], and lets the caller choose what to follow.
     pub(crate) async fn find_with(
         &mut self,
         symlinks: Symlinks,
@@ -142,12 +156,15 @@ impl AuthorisedBucket<WhenFound> {
             self.log_read(key, version_id, &body, Ok(&found));
         }
         let mut admitted = match found.version().meta.symlink_target.clone() {
-            Some(target) if symlinks == Symlinks::Follow => self.follow(Box::new(found), target, body).await?,
-            Some(_) | None => Admitted { found, link: None, retrieval: Retrieval::default() },
+            Some(target) if symlinks != Symlinks::Keep => self.follow(Box::new(found), target, body).await?,
+            Some(_) | None => Admitted { found, link: None, retrieval: Retrieval::default(), joined: None },
         };
         admitted.retrieval = self.retrieval_of(admitted.version());
         if matches!(admitted.version().meta.class, StorageClass::Glacier | StorageClass::DeepArchive) {
-            return self.freeze_unless_restored(admitted).await;
+            admitted = self.freeze_unless_restored(admitted).await?;
+        }
+        if admitted.version().meta.large.is_some() && symlinks == Symlinks::Follow {
+            return self.join(admitted).await;
         }
         Ok(admitted)
     }
@@ -180,7 +197,9 @@ impl AuthorisedBucket<WhenFound> {
         match self.open_version(key, version_id, body).await {
             Ok(found) => {
                 self.check_version(found.version())?;
-                self.exchange.note_object_size(found.version().facts.size);
+                if !self.object_check.is_for_segment {
+                    self.exchange.note_object_size(found.version().facts.size);
+                }
                 self.exchange.note_granted(&self.bucket);
                 Ok(found)
             }
@@ -193,7 +212,7 @@ impl AuthorisedBucket<WhenFound> {
         }
     }
 
-    /// Finds a version like [`Self::find_object`], without its bytes. Returns a symlink itself.
+    /// Finds a version like [`Self::find_object`], without its bytes. Returns a symlink or a manifest itself.
     pub(crate) async fn find_version(&mut self, object: &ObjectTarget) -> Result<Admitted, S3Error> {
         self.find_with(Symlinks::Keep, &object.key, object.version_id.clone(), BodyRange::Nothing).await
     }
@@ -241,7 +260,7 @@ impl AuthorisedBucket<WhenFound> {
             Ok(found) => {
                 self.check_rights(&rights_on(self, Some(&found)), &TargetState::of(found.version()))?;
                 self.exchange.note_granted(&self.bucket);
-                Ok(Admitted { found, link: None, retrieval: Retrieval::default() })
+                Ok(Admitted { found, link: None, retrieval: Retrieval::default(), joined: None })
             }
             Err(error) if error.code == S3ErrorCode::NoSuchUpload => {
                 self.check_rights(&rights_on(self, None), &TargetState::Absent)?;

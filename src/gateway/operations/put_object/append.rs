@@ -243,7 +243,9 @@ impl Append<'_> {
         let (facts, modified) = (&whole.facts, UnixMillis(whole.version.order.time));
         let shows_digests = self.shows_digests(bucket).await;
         PutObjectOutput {
+            last_modified: None,
             etag: facts.etag.clone(),
+            md5: None,
             checksum: object_checksum(facts, None).filter(|_| shows_digests),
             crc64: facts.crc64_xz.filter(|_| shows_digests),
             version_id: bucket.shown_id(whole.version.id()),

@@ -68,8 +68,10 @@ pub(super) async fn unpack(
     let files = stream::iter(files.into_values()).map(Ok);
     files.try_for_each_concurrent(ARCHIVE_PUBLISHES_AT_ONCE, |file| upload.publish(*file)).await?;
     Ok(PutObjectOutput {
+        last_modified: None,
         crc64: None,
         etag: ETag::new(md5.to_hex()),
+        md5: Some(md5),
         checksum: None,
         version_id: None,
         encryption: None,

@@ -9,27 +9,32 @@ use crate::apply::{Halt, find_head, is_open, order_of_id, refuse};
 use crate::keys::{
     KeyPosition, KeyRange, ObjectRowKey, ShardContext, Table, object_range, successor, upload_key, version_key,
 };
-use crate::limits::{ENTRIES_PER_QUERY_MAX, ROWS_PER_QUERY_MAX};
+use crate::limits::{ENTRIES_PER_QUERY_MAX, LISTED_TYPE_BYTES_MAX, ROWS_PER_QUERY_MAX};
 use crate::query::{
-    ListPosition, ListedObject, ListedUpload, ListedVersion, ObjectPage, PagedList, UploadPage, UploadPosition,
-    VersionPage, VersionPosition,
+    ListObjects, ListPosition, ListedObject, ListedUpload, ListedVersion, ObjectPage, PagedList, UploadPage,
+    UploadPosition, VersionPage, VersionPosition,
 };
 use crate::reply::Refusal;
 use crate::rows::{HeadRow, UploadRow, VersionRow};
-use crate::state::{CatalogRead, ReadError, contradiction, decode_row};
+use crate::state::{CatalogRead, ReadError, contradiction, decode_row, required_row};
 
 /// Lists the keys whose latest version is not a delete marker. Reads one `HeadRow` for each listed key: the row that
-/// describes the key's latest version. Deleted keys cost no reads.
-pub(super) fn objects(state: &dyn CatalogRead, shard: &ShardContext, list: &PagedList) -> Result<ObjectPage, Halt> {
+/// describes the key's latest version. Deleted keys cost no reads, and a content type costs one more.
+pub(super) fn objects(state: &dyn CatalogRead, shard: &ShardContext, query: &ListObjects) -> Result<ObjectPage, Halt> {
+    let list = &query.list;
     enter_bucket(state, shard, list.scope)?;
     let page = read_page(state, shard, list, Table::Head, None, |row, raw, value| {
         let head: HeadRow = decode_row(raw, value)?;
-        let entry = ListedObject {
+        let mut entry = ListedObject {
             key: object_key(row, raw)?,
             order: head.latest,
             summary: head.summary,
             ..Default::default()
         };
+        if query.with_content_type {
+            let latest: VersionRow = required_row(state, &version_key(list.bucket(), &entry.key, entry.order))?;
+            entry.content_type = latest.meta.headers.content_type.filter(|text| text.len() <= LISTED_TYPE_BYTES_MAX);
+        }
         Ok((ListPosition::AfterKey(Bytes::copy_from_slice(row.key)), Some(entry)))
     })?;
     let Page { entries, prefixes, covered_to, ended, shard_end } = page;
@@ -108,6 +113,7 @@ fn listed_version(key: ObjectKey, version: VersionRow, latest: bool) -> ListedVe
         latest,
         kind: version.kind,
         hidden_by: version.hidden_by(),
+        large: version.large().cloned().map(Box::new),
         restore: version.restore().cloned().map(Box::new),
         facts: version.facts,
         class: version.meta.class,

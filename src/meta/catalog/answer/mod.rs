@@ -71,7 +71,7 @@ fn of_data(state: &dyn CatalogRead, shard: &ShardContext, query: &Query) -> Resu
         Query::PartRows(query) => parts::part_rows(state, shard, query).map(PartRows::pack),
         Query::GetUpload(query) => parts::get_upload(state, shard, query).map(GetUpload::pack),
         Query::ListParts(query) => parts::list_parts(state, shard, query).map(ListParts::pack),
-        Query::ListObjects(query) => list::objects(state, shard, &query.list).map(ListObjects::pack),
+        Query::ListObjects(query) => list::objects(state, shard, query).map(ListObjects::pack),
         Query::ListVersions(query) => list::versions(state, shard, &query.list).map(ListVersions::pack),
         Query::ListUploads(query) => list::uploads(state, shard, &query.list).map(ListUploads::pack),
         Query::ListKeyStates(query) => import::key_states(state, shard, &query.list).map(Answer::KeyStates),

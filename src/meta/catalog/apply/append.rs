@@ -69,6 +69,7 @@ pub(super) fn append_object(draft: &mut Draft<'_>, command: &AppendObject) -> Re
         Some(source) if source.kind == VersionKind::Symlink && draft.has_reached(OBJECT_KINDS_FORMAT)? => {
             return refuse(Refusal::OutOfBounds);
         }
+        Some(source) if source.kind == VersionKind::Manifest => return refuse(Refusal::OutOfBounds),
         Some(_) | None => {}
     }
     let mut version = match source {

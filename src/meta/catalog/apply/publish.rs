@@ -14,7 +14,7 @@ use super::minimums;
 use super::share::Share;
 use super::stand_in;
 use crate::command::{PublishVersion, ReplaceMetadata};
-use crate::format::OBJECT_KINDS_FORMAT;
+use crate::format::{LARGE_OBJECTS_FORMAT, OBJECT_KINDS_FORMAT};
 use crate::keys::version_key;
 use crate::reply::{Published, Refusal};
 use crate::rows::{FeedEvent, VersionKind, VersionRow, VersioningMode};
@@ -43,6 +43,9 @@ pub(super) fn publish_version(draft: &mut Draft<'_>, command: &PublishVersion) -
 }
 
 fn kind_of(draft: &Draft<'_>, command: &PublishVersion) -> Result<VersionKind, Halt> {
+    if command.meta.large.is_some() && draft.has_reached(LARGE_OBJECTS_FORMAT)? {
+        return Ok(VersionKind::Manifest);
+    }
     let kind = match &command.meta.symlink_target {
         Some(_) => VersionKind::Symlink,
         None if command.appendable => VersionKind::Appendable,

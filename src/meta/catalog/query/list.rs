@@ -14,7 +14,7 @@ use cairn_types::s3::StorageClass;
 use cairn_types::{BucketId, CanonicalId, ForeignId, ObjectKey, UnixMillis, UploadId, VersionId, VersionOrder};
 
 use crate::command::BucketScope;
-use crate::rows::{BodyFacts, ChecksumForm, HeadSummary, RestoreState, VersionKind};
+use crate::rows::{BodyFacts, ChecksumForm, HeadSummary, LargeBody, RestoreState, VersionKind};
 
 record! {
     /// A position in a listing of versions.
@@ -76,6 +76,8 @@ record! {
     /// Asks for object keys whose latest version is not a delete marker.
     pub struct ListObjects {
         1 => pub list: PagedList,
+        /// Whether the entries show their content types. An older release ignores this field.
+        2 => pub with_content_type: bool,
     }
 }
 
@@ -100,6 +102,8 @@ record! {
         2 => pub order: VersionOrder,
         /// Properties of the latest version.
         3 => pub summary: HeadSummary,
+        /// Set if the query asks for it, and the version has a type that is short enough.
+        4 => pub content_type: Option<Bytes>,
     }
 }
 
@@ -138,6 +142,8 @@ record! {
         11 => pub foreign_id: Option<ForeignId>,
         /// The migration that has marked this copy as hidden. Needs format 3.
         30 => pub hidden_by: Option<crate::rows::MigrationId>,
+        /// Set in the manifest of a large object. Needs format 3.
+        31 => pub large: Option<Box<LargeBody>>,
     }
 }
 

@@ -6,6 +6,7 @@ use cairn_types::{CanonicalId, ConfigVersion, VersionOrder};
 
 use super::checksum::ChecksumForm;
 use super::import::MigrationId;
+use super::large::LargeBody;
 use super::version::{RestoreState, VersionKind, VersionRow};
 
 record! {
@@ -28,6 +29,8 @@ record! {
         9 => pub migration: Option<MigrationId>,
         /// The mark of a hidden copy, as in `Imported`. Needs format 3.
         30 => pub hidden: Option<ConfigVersion>,
+        /// Set if the latest version is the manifest of a large object. Needs format 3.
+        31 => pub large: Option<Box<LargeBody>>,
     }
 }
 
@@ -67,6 +70,7 @@ impl HeadSummary {
             null: version.null,
             migration: version.migration(),
             hidden: version.hidden_under(),
+            large: version.large().cloned().map(Box::new),
             restore: version.restore().cloned().map(Box::new),
             ..Self::default()
         }

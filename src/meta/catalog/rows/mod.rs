@@ -18,6 +18,7 @@ mod head;
 mod identity;
 mod import;
 mod job;
+mod large;
 mod metering;
 mod number_set;
 mod part_index;
@@ -73,6 +74,7 @@ pub use import::{
     SourceKind, SourceVersion, TombstoneRow,
 };
 pub use job::{JobFailure, JobPlaceRow, JobReportRow, JobRow, RuledBucketRow};
+pub use large::{LargeBody, SegmentPrefix, StaticManifest};
 pub use metering::{
     Hour, PendingPeriod, RateLimit, RateLimits, UsageCount, UsageLine, UsageObject, UsagePeriod, UsagePeriods,
     UsageSenderRow, UsageSubject, bucket_label,

@@ -14,6 +14,7 @@ use super::checksum::Checksum;
 use super::encryption::Encryption;
 use super::feed::FeedMark;
 use super::import::{Imported, MigrationId};
+use super::large::LargeBody;
 use super::part_index::PartIndex;
 use super::replica::{FirstTags, Replica, Stamps};
 use super::tiered::TierPlace;
@@ -26,6 +27,8 @@ record_enum! {
         3 => Symlink,
         /// An object that OSS's AppendObject has created. It keeps its version id while it grows. Needs format 2.
         4 => Appendable,
+        /// The manifest of a large object, with `ObjectMeta::large`. Needs format 3.
+        5 => Manifest,
     }
 }
 
@@ -80,6 +83,8 @@ record! {
         12 => pub restore: Option<RestoreState>,
         /// Set in a symlink: the key in the same bucket that the link points to. Needs format 2.
         20 => pub symlink_target: Option<ObjectKey>,
+        /// Set in the manifest of a large object. Needs format 3.
+        21 => pub large: Option<Box<LargeBody>>,
     }
 }
 
@@ -388,6 +393,11 @@ impl VersionRow {
     /// Returns whether this is a replica of a version that its source has removed.
     pub fn is_removed_at_source(&self) -> bool {
         self.replica.as_ref().is_some_and(|replica| replica.removed_at_source)
+    }
+
+    /// Returns where the segments are, if the version is the manifest of a large object.
+    pub fn large(&self) -> Option<&LargeBody> {
+        self.meta.large.as_deref().filter(|_| self.kind == VersionKind::Manifest)
     }
 
     pub fn is_marker(&self) -> bool {

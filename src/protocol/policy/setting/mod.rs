@@ -65,6 +65,8 @@ settings! {
     NoncurrentExpiry,
     /// A symlink, at its target. An application might copy the link or sign a URL for it.
     Symlink,
+    /// The manifest of a dynamic large object, at the prefix of its segments. The reason is that of a symlink.
+    DynamicManifest,
     /// A style, at each of its watermarks.
     Style,
     /// A link of the console. It acts as its author, so each use checks these rights.
@@ -148,6 +150,7 @@ impl Setting {
             Self::Expiry => lifecycle.forbidden(&[DeleteObject]),
             Self::NoncurrentExpiry => lifecycle.forbidden(&[DeleteObjectVersion]),
             Self::Symlink => RequiredRights::of("A symlink").needing(&[GetObject]),
+            Self::DynamicManifest => RequiredRights::of("A dynamic large object").needing(&[GetObject, ListBucket]),
             Self::Style => RequiredRights::of("A style with a watermark").needing(&[GetObject]),
             Self::ShareLink => {
                 RequiredRights::of("A share link").needing(&[GetObject]).forbidden(&[GetObjectVersion, KmsDecrypt])

@@ -7,6 +7,7 @@ use super::ETagMatch;
 use crate::dialect::Dialect;
 use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{RequestHeaders, parse_date};
+use crate::large_object::without_part_count;
 
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct ReadConditions {
@@ -16,6 +17,8 @@ pub struct ReadConditions {
     pub if_unmodified_since: Option<UnixMillis>,
     /// Whether tags match in any case. OSS shows them in upper case, whatever is stored.
     pub ignores_case: bool,
+    /// Whether `MD5` also matches the stored tag `MD5-N`. Swift shows tags without that suffix.
+    pub ignores_part_count: bool,
 }
 
 /// A condition that is not met. Holds the name of its header.
@@ -33,6 +36,7 @@ impl ReadConditions {
         let date = |name| Ok::<_, S3Error>(headers.text(name)?.and_then(parse_date));
         Ok(Self {
             ignores_case: headers.dialect() == Dialect::Oss,
+            ignores_part_count: false,
             if_match: etags(headers, "if-match")?,
             if_none_match: etags(headers, "if-none-match")?,
             if_modified_since: date("if-modified-since")?,
@@ -42,7 +46,9 @@ impl ReadConditions {
 
     /// Returns whether a tag of the request stands for the stored tag.
     pub(crate) fn is_same(&self, sent: &ETag, stored: &ETag) -> bool {
-        sent.matches(stored) || (self.ignores_case && sent.text.eq_ignore_ascii_case(&stored.text))
+        sent.matches(stored)
+            || (self.ignores_case && sent.text.eq_ignore_ascii_case(&stored.text))
+            || (self.ignores_part_count && sent.text == without_part_count(stored))
     }
 
     fn is_listed(&self, tags: &ETagMatch, stored: &ETag) -> bool {
@@ -89,6 +95,7 @@ impl ReadConditions {
         };
         Ok(Self {
             ignores_case: headers.dialect() == Dialect::Oss,
+            ignores_part_count: false,
             if_match: etags(headers, if_match)?,
             if_none_match: etags(headers, if_none_match)?,
             if_modified_since: date(if_modified_since)?,

@@ -97,6 +97,7 @@ error_codes! {
     InvalidRedirectLocation 400 "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.";
     InvalidRequest 400 "Invalid Request";
     InvalidRetentionPeriod 400 "The retention period must be a positive integer value.";
+    InvalidSegment 409 "A segment of the large object is missing or has changed.";
     InvalidStorageClass 400 "The storage class you specified is not valid";
     InvalidTag 400 "The tag provided was not a valid tag. This error can occur if the tag did not pass input validation.";
     InvalidTargetBucketForLogging 400 "The target bucket for logging does not exist";

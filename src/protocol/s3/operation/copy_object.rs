@@ -1,5 +1,6 @@
 //! `CopyObject`: `PUT /b/k` with `x-amz-copy-source`
 
+use bytes::Bytes;
 use cairn_types::s3::{ChecksumAlgorithm, ETag, Precondition, StandardHeaders};
 use cairn_types::{AccountId, BucketName, ObjectKey, UnixMillis, VersionId};
 
@@ -11,9 +12,10 @@ use crate::checksum::{ObjectChecksum, parse_checksum_algorithm};
 use crate::condition::{ReadConditions, read_precondition};
 use crate::dialect::Dialect;
 use crate::encryption::{CustomerKey, ShownEncryption};
-use crate::error::S3Error;
+use crate::error::{S3Error, S3ErrorCode};
 use crate::header::{UserMetadata, read_standard_headers};
 use crate::lifecycle::RemovalNotice;
+use crate::limits::MERGED_METADATA_BYTES_MAX;
 use crate::response::checksum_fields::checksum_elements;
 use crate::response::{InBothDialects, Response};
 use crate::tagging::TagSet;
@@ -149,21 +151,44 @@ pub enum CopyMetadata {
     Amend(StandardHeaders),
     /// Takes all headers and user metadata from the request.
     Replace { headers: StandardHeaders, user_metadata: UserMetadata },
+    /// Lays these headers and user metadata over those of the source. An empty value removes its item.
+    Merge { headers: StandardHeaders, user_metadata: UserMetadata },
 }
 
 impl CopyMetadata {
-    /// Returns the source's headers, with the changes of [`Self::Amend`].
+    /// Returns the source's headers, with the changes of [`Self::Amend`] or [`Self::Merge`].
     pub fn amend(&self, source: StandardHeaders) -> StandardHeaders {
-        let Self::Amend(named) = self.clone() else { return source };
+        let (Self::Amend(named) | Self::Merge { headers: named, .. }) = self.clone() else { return source };
+        let choose = |named: Option<Bytes>, kept| match named {
+            Some(value) if value.is_empty() && matches!(self, Self::Merge { .. }) => None,
+            named => named.or(kept),
+        };
         StandardHeaders {
-            content_type: named.content_type.or(source.content_type),
-            content_encoding: named.content_encoding.or(source.content_encoding),
-            content_disposition: named.content_disposition.or(source.content_disposition),
-            content_language: named.content_language.or(source.content_language),
-            cache_control: named.cache_control.or(source.cache_control),
-            expires: named.expires.or(source.expires),
+            content_type: choose(named.content_type, source.content_type),
+            content_encoding: choose(named.content_encoding, source.content_encoding),
+            content_disposition: choose(named.content_disposition, source.content_disposition),
+            content_language: choose(named.content_language, source.content_language),
+            cache_control: choose(named.cache_control, source.cache_control),
+            expires: choose(named.expires, source.expires),
             ..source
         }
+    }
+
+    /// Returns the source's user metadata, with the changes of [`Self::Merge`].
+    ///
+    /// # Errors
+    ///
+    /// `MetadataTooLarge`
+    pub fn merge(&self, source: &[(String, Bytes)]) -> Result<Vec<(String, Bytes)>, S3Error> {
+        let Self::Merge { user_metadata, .. } = self else { return Ok(source.to_vec()) };
+        let named = user_metadata.pairs();
+        let kept = source.iter().filter(|(name, _)| named.iter().all(|(other, _)| other != name));
+        let mut merged: Vec<_> = kept.chain(named.iter().filter(|(_, value)| !value.is_empty())).cloned().collect();
+        merged.sort();
+        if merged.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > MERGED_METADATA_BYTES_MAX {
+            return Err(S3ErrorCode::MetadataTooLarge.into());
+        }
+        Ok(merged)
     }
 
     fn of_named_headers(request: RequestParameters<'_>) -> Self {
@@ -268,8 +293,24 @@ mod tests {
     use cairn_types::s3::ETag;
     use cairn_types::{UnixMillis, VersionId};
 
-    use super::CopyObjectOutput;
+    use super::{Bytes, CopyMetadata, CopyObjectOutput, S3ErrorCode, StandardHeaders, UserMetadata};
     use crate::response::{IntoResponse, checksum_fields};
+
+    #[test]
+    fn a_merge_sets_removes_and_keeps_items() {
+        let pairs = |pairs: &[(&str, &str)]| -> Vec<(String, Bytes)> {
+            pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned().into())).collect()
+        };
+        let merge = CopyMetadata::Merge {
+            headers: StandardHeaders { expires: Some(Bytes::new()), ..StandardHeaders::default() },
+            user_metadata: UserMetadata::from_pairs(pairs(&[("a", "new"), ("b", "")])),
+        };
+        let source = pairs(&[("a", "old"), ("b", "old"), ("c", "old")]);
+        assert_eq!(merge.merge(&source), Ok(pairs(&[("a", "new"), ("c", "old")])));
+        assert_eq!(merge.merge(&pairs(&[("c", &"x".repeat(4_092))])), Err(S3ErrorCode::MetadataTooLarge.into()));
+        let typed = StandardHeaders { content_type: Some("a/b".into()), ..StandardHeaders::default() };
+        assert_eq!(merge.amend(StandardHeaders { expires: Some("0".into()), ..typed.clone() }), typed);
+    }
 
     #[test]
     fn a_copy_returns_its_result_as_xml() {

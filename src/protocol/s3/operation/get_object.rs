@@ -74,6 +74,12 @@ pub struct ObjectRead {
     pub customer_key: Option<CustomerKey>,
     /// `x-oss-process`: the answer is a picture that this recipe or style makes of the object.
     pub process: Option<Box<str>>,
+    /// Several ranges, which replace `selection` in a GET. S3 and OSS have none.
+    pub ranges: Vec<RequestRange>,
+    /// Whether a manifest is read itself, in place of its segments.
+    pub keeps_manifest: bool,
+    /// Whether the output has the object's facts.
+    pub shows_facts: bool,
     pub(crate) dialect: Dialect,
     pub(crate) style: ReadStyle,
 }
@@ -94,6 +100,9 @@ impl ObjectRead {
             checksum_mode: ChecksumMode::parse(request)?,
             customer_key: CustomerKey::of_headers(request.headers)?,
             process: process(request)?,
+            ranges: Vec::new(),
+            keeps_manifest: false,
+            shows_facts: false,
             dialect: request.dialect(),
             style: ReadStyle::parse(request)?,
         })
@@ -240,6 +249,8 @@ pub struct GetObjectOutput {
     pub head: ResponseHead,
     /// Bytes of the object that `GET` sends after the headers.
     pub bytes: ByteRange,
+    /// `None` unless [`ObjectRead::shows_facts`] is set.
+    pub facts: Option<Box<ObjectFacts>>,
 }
 
 impl IntoResponse for GetObjectOutput {
@@ -297,7 +308,8 @@ impl ObjectRead {
         if self.style.is_brief {
             keep_brief_headers(&mut head);
         }
-        Ok(GetObjectOutput { head, bytes: selected.bytes })
+        let facts = self.shows_facts.then(|| Box::new(object.clone()));
+        Ok(GetObjectOutput { head, bytes: selected.bytes, facts })
     }
 
     /// Returns whether the answer has the object's CRC64-ECMA, if that is known.

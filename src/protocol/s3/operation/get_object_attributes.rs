@@ -203,6 +203,7 @@ mod tests {
         let object = ObjectFacts {
             crc64: None,
             object_type: crate::response::ObjectType::Normal,
+            large: None,
             size: 7,
             etag: ETag::new("e-1"),
             last_modified: UnixMillis(0),

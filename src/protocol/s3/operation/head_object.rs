@@ -4,9 +4,9 @@ use cairn_types::{BucketName, ObjectKey};
 
 use super::arguments::RequestParameters;
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
-use super::{BodyKind, ObjectRead, OperationName, S3Operation};
+use super::{BodyKind, GetObjectOutput, ObjectRead, OperationName, S3Operation};
 use crate::error::S3Error;
-use crate::response::{IntoResponse, Response, ResponseBody, ResponseHead};
+use crate::response::{IntoResponse, ObjectFacts, Response, ResponseBody, ResponseHead};
 
 /// Asks for the response of `GetObject` without the bytes.
 #[derive(Clone, PartialEq, Debug)]
@@ -48,6 +48,15 @@ impl S3Operation for HeadObject {
 pub struct HeadObjectOutput {
     /// The head from [`ObjectRead::answer`].
     pub head: ResponseHead,
+    /// `None` unless [`ObjectRead::shows_facts`] is set.
+    pub facts: Option<Box<ObjectFacts>>,
+}
+
+impl From<GetObjectOutput> for HeadObjectOutput {
+    #[inline]
+    fn from(output: GetObjectOutput) -> Self {
+        Self { head: output.head, facts: output.facts }
+    }
 }
 
 impl IntoResponse for HeadObjectOutput {

@@ -94,6 +94,7 @@ pub struct ListObjectVersionsOutput {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(clippy::large_enum_variant, reason = "most entries are versions, and a box would cost each an allocation")]
 pub enum VersionListEntry {
     Version(VersionEntry),
     /// Stands for all keys that begin with this text.

@@ -1,18 +1,19 @@
 //! `PutObject`: `PUT /b/k`
 
 use cairn_types::s3::{ETag, Precondition, StandardHeaders};
-use cairn_types::{AccountId, BucketName, ObjectKey, VersionId};
+use cairn_types::{AccountId, BucketName, ObjectKey, UnixMillis, VersionId};
 use http::{HeaderMap, StatusCode};
 
 use super::arguments::{ObjectSettings, RequestParameters};
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
-use crate::checksum::{BodyChecksum, ContentMd5, ObjectChecksum};
+use crate::checksum::{BodyChecksum, ContentMd5, Md5Digest, ObjectChecksum};
 use crate::condition::read_precondition;
 use crate::dialect::Dialect;
 use crate::encryption::ShownEncryption;
 use crate::error::S3Error;
 use crate::header::{RequestHeaders, UserMetadata, check_header_names, read_standard_headers};
+use crate::large_object::NewManifest;
 use crate::lifecycle::RemovalNotice;
 use crate::lock::RequestedLock;
 use crate::oss::callback::{CALLBACK_PARAMETERS, Callback};
@@ -43,6 +44,8 @@ pub struct PutObject {
     pub content_md5: Option<ContentMd5>,
     /// Expected checksum of the body, sent in a header or in a trailer after the body.
     pub checksum: Option<BodyChecksum>,
+    /// Makes the object the manifest of a large object. S3 and OSS have no way to ask for this.
+    pub manifest: Option<Box<NewManifest>>,
     /// Whether the client compares the CRC in the answer with its own, as OSS's SDKs do in place of sending a checksum.
     pub(crate) is_checked_by_client: bool,
 }
@@ -145,6 +148,7 @@ impl PutObject {
             precondition: read_precondition(request.headers)?,
             content_md5: ContentMd5::from_headers(all)?,
             checksum: BodyChecksum::from_headers(all)?,
+            manifest: None,
             is_checked_by_client: request.dialect() == Dialect::Oss,
         })
     }
@@ -161,6 +165,10 @@ fn write_offset(request: RequestParameters<'_>) -> Result<Option<u64>, S3Error> 
 #[derive(Clone, PartialEq, Debug)]
 pub struct PutObjectOutput {
     pub etag: ETag,
+    /// The MD5 of the received body, also if the ETag is something else.
+    pub md5: Option<Md5Digest>,
+    /// `None` for an append or an archive. Only Swift and OCI show it.
+    pub last_modified: Option<UnixMillis>,
     pub checksum: Option<ObjectChecksum>,
     /// The CRC64-ECMA of the whole object.
     pub crc64: Option<u64>,
@@ -207,9 +215,11 @@ mod tests {
     #[test]
     fn a_put_answers_in_headers() {
         let output = PutObjectOutput {
+            last_modified: None,
             crc64: None,
             expiration: None,
             etag: ETag::new("e"),
+            md5: None,
             checksum: Some(checksum_fields::example()),
             version_id: Some(VersionId::Null),
             encryption: None,

@@ -7,7 +7,7 @@ use http::StatusCode;
 use super::arguments::RequestParameters;
 use super::routing::{Guarded, GuardedHeaders, ObjectName, S3Route};
 use super::{BodyKind, OperationName, S3Operation};
-use crate::checksum::{BodyChecksum, ChecksumValue, ContentMd5};
+use crate::checksum::{BodyChecksum, ChecksumValue, ContentMd5, Md5Digest};
 use crate::dialect::Dialect;
 use crate::encryption::{RequestedEncryption, ShownEncryption};
 use crate::error::S3Error;
@@ -79,6 +79,8 @@ impl S3Operation for UploadPart {
 #[derive(Clone, PartialEq, Debug)]
 pub struct UploadPartOutput {
     pub etag: ETag,
+    /// The MD5 of the received body, also if the ETag is something else.
+    pub md5: Option<Md5Digest>,
     /// The checksum that the client sent or, if it sent none, one computed with the upload's algorithm.
     pub checksum: ChecksumValue,
     pub crc64: u64,
@@ -111,6 +113,7 @@ mod tests {
     fn a_part_response_has_a_checksum_but_no_checksum_type() {
         let output = UploadPartOutput {
             etag: ETag::new("e"),
+            md5: None,
             crc64: 0,
             checksum: checksum_fields::example().value(),
             encryption: None,

@@ -1,10 +1,12 @@
 //! The entries of a listing (objects and common prefixes) and their XML. Several listing operations share this code.
 
+use bytes::Bytes;
 use cairn_types::UnixMillis;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, StorageClass};
 
 use super::{ListedMetadata, ObjectType, Owner};
 use crate::dialect::Dialect;
+use crate::large_object::ListedManifest;
 use crate::operation::{KeyEncoding, ListScope, PageStart};
 use crate::restore::RestoreStatus;
 use crate::xml::XmlWriter;
@@ -37,6 +39,10 @@ pub struct ObjectEntry {
     pub restore: Option<RestoreStatus>,
     /// `None` unless the client has asked for metadata, and may read the object.
     pub metadata: Option<Box<ListedMetadata>>,
+    /// `None` unless [`ListScope::with_content_type`] is set and the type is known.
+    pub content_type: Option<Bytes>,
+    /// Set for the manifest of a large object.
+    pub large: Option<Box<ListedManifest>>,
 }
 
 impl ListEntry {
@@ -121,5 +127,7 @@ pub(crate) fn example(key: &str) -> ObjectEntry {
         tier: None,
         restore: None,
         metadata: None,
+        content_type: None,
+        large: None,
     }
 }

@@ -10,6 +10,7 @@
 
 mod access_control;
 mod body;
+mod byte_ranges;
 pub(crate) mod checksum_fields;
 mod error_response;
 pub(crate) mod list_entries;
@@ -20,6 +21,7 @@ mod owner;
 pub use access_control::{AccessControlOutput, ShownGrant, ShownGrantee};
 pub(crate) use body::InBothDialects;
 pub use body::{EmptyOk, IntoResponse, NoContent, Response, ResponseBody, ResponseHead};
+pub use byte_ranges::ByteRanges;
 pub use list_entries::{ListEntry, ObjectEntry};
 pub use listed_metadata::ListedMetadata;
 pub use object_facts::{ObjectFacts, ObjectType, PartFacts, ShownSettings};

@@ -1,12 +1,13 @@
 //! The metadata and the settings of an object, in the form that is used in responses.
 
-use cairn_types::s3::{ETag, Retention, StandardHeaders, StorageClass};
+use cairn_types::s3::{ETag, ETagKind, Retention, StandardHeaders, StorageClass};
 use cairn_types::{UnixMillis, VersionId};
 
 use super::ResponseHead;
-use crate::checksum::{ChecksumValue, ObjectChecksum};
+use crate::checksum::{ChecksumValue, Md5Digest, ObjectChecksum};
 use crate::encryption::ShownEncryption;
 use crate::header::{UserMetadata, WebsiteRedirect};
+use crate::large_object::LargeObject;
 use crate::lifecycle::RemovalNotice;
 use crate::lock::LegalHold;
 use crate::range::ByteRange;
@@ -26,6 +27,8 @@ pub struct ObjectFacts {
     /// The CRC64-ECMA of all bytes, if it is known.
     pub crc64: Option<u64>,
     pub object_type: ObjectType,
+    /// Set for a manifest, whether the other facts describe its own bytes or the joined segments.
+    pub large: Option<LargeObject>,
     /// Number of parts. `None` if the object does not come from a multipart upload.
     pub parts_count: Option<u32>,
     /// `None` in a bucket without versioning.
@@ -34,6 +37,13 @@ pub struct ObjectFacts {
 }
 
 impl ObjectFacts {
+    /// Returns the MD5 of the bytes, if the ETag is that digest.
+    pub fn md5(&self) -> Option<Md5Digest> {
+        let mut digest = [0; 16];
+        let is_md5 = self.etag.kind == ETagKind::Md5 && self.object_type != ObjectType::Appendable;
+        (is_md5 && hex::decode_to_slice(&self.etag.text, &mut digest).is_ok()).then_some(Md5Digest(digest))
+    }
+
     /// Describes a picture that is made from this object. Drops the facts that hold only for the stored bytes.
     #[must_use]
     pub fn of_result(mut self, etag: ETag, last_modified: UnixMillis) -> Self {
@@ -45,6 +55,7 @@ impl ObjectFacts {
             crc64: None,
             parts_count: None,
             object_type: ObjectType::Normal,
+            large: None,
             ..self
         }
     }

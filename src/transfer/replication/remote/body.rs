@@ -102,6 +102,7 @@ impl Original<'_> {
             etag,
             has_opaque_etag: self.row.facts.etag.kind == ETagKind::Opaque,
             symlink_target: self.row.meta.symlink_target.clone(),
+            large: self.row.meta.large.clone(),
         }
     }
 

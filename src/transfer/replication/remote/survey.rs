@@ -217,8 +217,15 @@ fn adopt_folder(state: &mut KeyState) {
     };
     if let Some(folder) = state.entries.last_mut().filter(|entry| entry.head.size == Some(0)) {
         let (bucket, modified) = (state.bucket, UnixMillis(order.time));
-        folder.provenance =
-            Some(Provenance { bucket, version_id, modified, etag, has_opaque_etag: false, symlink_target: None });
+        folder.provenance = Some(Provenance {
+            bucket,
+            version_id,
+            modified,
+            etag,
+            has_opaque_etag: false,
+            symlink_target: None,
+            large: None,
+        });
         folder.head.user = state.versions.last().map(|version| version.meta.user.clone()).unwrap_or_default();
     }
 }

@@ -13,6 +13,7 @@
 use std::sync::Arc;
 
 use cairn_catalog::command::SenderAccess;
+use cairn_catalog::format::LARGE_OBJECTS_FORMAT;
 use cairn_types::{AccountId, CanonicalId, ObjectKey};
 
 use super::calls::CallingBucket;
@@ -87,6 +88,19 @@ impl<'a> Visit<'a> {
             PolicyAnswer::Silent => Err(not_permitted(right)),
             PolicyAnswer::Deny | PolicyAnswer::DenyUnlessTrusted => Err(denied(right)),
         }
+    }
+
+    /// Checks that the caller may add the manifest of a large object. Its segments can be in any bucket of this bucket's
+    /// owner, so the policy of this bucket cannot allow that.
+    pub(super) async fn admit_manifest(&self) -> Result<(), SiteError> {
+        let message = if !matches!(self.standing, Standing::Trusted | Standing::Standby) {
+            "another account can send large objects only after `cairn admin replication accept` at the destination"
+        } else if !self.site.has_reached(LARGE_OBJECTS_FORMAT).await? {
+            "the destination takes large objects once its upgrade is finished"
+        } else {
+            return Ok(());
+        };
+        Err(SiteError::refused(reason::DST_PUT_NOT_PERMITTED, message))
     }
 
     /// Returns `false` if the caller certainly has no right on any key. The bucket is never scanned for such a caller.

@@ -354,6 +354,9 @@ impl Delivery<'_> {
         {
             visit.require(ReplicationRight::LinkTarget, target).await?;
         }
+        if state.meta.large.is_some() && may_create {
+            visit.admit_manifest().await?;
+        }
         // If the owner is unknown here, the ACL grants nothing and needs no check. The exception is an item that can be
         // applied to one of this bucket's own versions.
         let reaches_original = !may_create || visit.access == SenderAccess::Restore;

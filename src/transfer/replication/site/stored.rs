@@ -174,7 +174,9 @@ where
 pub(crate) fn read_failed(error: &StreamError) -> SiteError {
     match error {
         StreamError::Metadata(source) => source.clone().into(),
-        StreamError::Stopped | StreamError::VersionGone | StreamError::Foreign(_) => SiteError::unavailable(error),
+        StreamError::Stopped | StreamError::VersionGone | StreamError::Foreign(_) | StreamError::Segment(_) => {
+            SiteError::unavailable(error)
+        }
         // A refused version is set aside and tried again later, so the other versions do not wait for the tier.
         StreamError::Tier(failure) if failure.kind != ErrorKind::Corrupt => {
             SiteError::refused(reason::SRC_TIER_UNAVAILABLE, with_causes(error))

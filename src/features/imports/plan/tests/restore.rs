@@ -23,6 +23,7 @@ fn answer(key: &mut Key, at: usize, written: u64) {
         etag: key.sides.entries[at].etag.clone(),
         has_opaque_etag: false,
         symlink_target: None,
+        large: None,
     };
     key.clues.provenances.insert(at, provenance);
     key.clues.is_complete = true;

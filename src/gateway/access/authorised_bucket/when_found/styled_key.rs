@@ -11,7 +11,7 @@ use cairn_s3::operation::ObjectRead;
 use cairn_s3::oss::process_settings::StyledKey;
 use cairn_s3::{S3Error, S3ErrorCode};
 
-use super::{Admitted, AuthorisedBucket, ObjectCheck, WhenFound};
+use super::{Admitted, AuthorisedBucket, ObjectCheck, Symlinks, WhenFound};
 use crate::access::authorised_bucket::BucketRequirements;
 use crate::access::right::{Right, RightTarget};
 use crate::request::Exchange;
@@ -56,7 +56,8 @@ impl AuthorisedBucket<WhenFound> {
                 body = BodyRange::From(0);
                 self.object_check.key_meaning = KeyMeaning::Object;
             }
-            let styled = match self.find_object(&read.key, read.version_id.clone(), body.clone()).await {
+            let symlinks = if read.keeps_manifest { Symlinks::FollowToManifest } else { Symlinks::Follow };
+            let styled = match self.find_with(symlinks, &read.key, read.version_id.clone(), body.clone()).await {
                 Ok(found) => return Ok(found),
                 Err(error) => self.style_instead(error)?,
             };

@@ -15,10 +15,13 @@ use cairn_types::s3::StandardHeaders;
 use super::{Admitted, AuthorisedBucket, ObjectCheck, WhenFound};
 use crate::access::right::{READ, Right};
 
-/// Says whether a lookup that finds a symlink returns the link's target, or the link itself.
+/// Says whether a lookup that finds a symlink returns the link's target, or the link itself. The same goes for
+/// the manifest of a large object and its segments.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Symlinks {
     Follow,
+    /// Follows a symlink, but no manifest.
+    FollowToManifest,
     Keep,
 }
 
@@ -37,7 +40,8 @@ impl AuthorisedBucket<WhenFound> {
         if self.rights.iter().any(|right| attributes.contains(&right.action)) {
             rights.push(Right::on_object(Action::GetObjectAttributes, &target, None));
         }
-        let mut bucket = Self { rights, object_check: WhenFound::default(), ..self.clone() };
+        let object_check = WhenFound { is_for_segment: self.object_check.is_for_segment, ..WhenFound::default() };
+        let mut bucket = Self { rights, object_check, ..self.clone() };
         let found = match WhenFound::check_all_rights(&mut bucket).await {
             Ok(()) => bucket.open_and_check(&target, None, body.clone()).await,
             Err(error) => Err(error),
@@ -45,7 +49,7 @@ impl AuthorisedBucket<WhenFound> {
         bucket.log_read(&target, None, &body, found.as_ref());
         match found {
             Ok(found) if found.version().meta.symlink_target.is_some() => Err(S3ErrorCode::InvalidTargetType.into()),
-            Ok(found) => Ok(Admitted { found, link: Some(link), retrieval: super::Retrieval::default() }),
+            Ok(found) => Ok(Admitted { found, link: Some(link), retrieval: super::Retrieval::default(), joined: None }),
             Err(error) if error.code == S3ErrorCode::NoSuchKey => {
                 let exact = S3ErrorCode::SymlinkTargetNotExist;
                 Err(S3Error::with_message(S3ErrorCode::NoSuchKey, exact.message()).in_oss(exact))

@@ -41,6 +41,10 @@ impl AppendTo {
                 S3ErrorCode::InvalidRequest,
                 "The object is a symlink. Append to its target.",
             )),
+            Self::AnyObject if version.kind == VersionKind::Manifest => Err(S3Error::with_message(
+                S3ErrorCode::InvalidRequest,
+                "The object is the manifest of a large object. Add a segment instead.",
+            )),
             Self::Appendable if version.kind != VersionKind::Appendable => {
                 Err(not_appendable("Only an object that AppendObject has created can be appended to."))
             }

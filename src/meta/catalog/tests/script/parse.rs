@@ -150,6 +150,13 @@ impl<'a> Words<'a> {
             lock: lock.then(|| ObjectLock { retention, legal_hold: self.has("hold"), ..ObjectLock::default() }),
             encryption: self.encryption("encrypted"),
             symlink_target: self.text("link").map(|key| cairn_types::ObjectKey::parse(key.to_owned()).expect("a key")),
+            large: self
+                .number("joined")
+                .map(|size| Box::new(LargeBody::Static(StaticManifest { size, ..StaticManifest::default() }))),
+            headers: cairn_types::s3::StandardHeaders {
+                content_type: self.text("content-type").map(|text| text.to_owned().into()),
+                ..Default::default()
+            },
             ..ObjectMeta::default()
         }
     }
@@ -513,7 +520,9 @@ fn listing(words: &Words<'_>) -> Query {
     );
     list.scope = words.bucket_scope();
     match words.verb {
-        "?list" => Query::ListObjects(ListObjects { list, ..ListObjects::default() }),
+        "?list" => {
+            Query::ListObjects(ListObjects { list, with_content_type: words.has("typed"), ..ListObjects::default() })
+        }
         "?states" => Query::ListKeyStates(ListKeyStates { list, ..ListKeyStates::default() }),
         "?versions" => Query::ListVersions(ListVersions { list, ..ListVersions::default() }),
         _ => Query::ListUploads(ListUploads { list, ..ListUploads::default() }),

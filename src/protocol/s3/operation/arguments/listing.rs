@@ -40,6 +40,9 @@ pub struct ListScope {
     pub encoding: KeyEncoding,
     /// Whether entries show the temporary copies of archived objects.
     pub with_restore_status: bool,
+    /// Whether the entries of ListObjectsV2 show their content types. A dynamic manifest then has its own size and
+    /// ETag, as in Swift.
+    pub with_content_type: bool,
 }
 
 impl ListScope {
@@ -53,6 +56,7 @@ impl ListScope {
             encoding,
             with_restore_status: request.dialect() == Dialect::Oss
                 || attributes.split(',').any(|name| name.trim() == "RestoreStatus"),
+            with_content_type: false,
         })
     }
 

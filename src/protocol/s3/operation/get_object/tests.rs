@@ -20,6 +20,7 @@ fn object(parts_count: Option<u32>) -> ObjectFacts {
     ObjectFacts {
         crc64: None,
         object_type: crate::response::ObjectType::Normal,
+        large: None,
         size: 10,
         etag: ETag::new("e"),
         last_modified: UnixMillis(1_000),

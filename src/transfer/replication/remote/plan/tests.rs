@@ -33,6 +33,7 @@ fn entry((place, word): (usize, &str)) -> Entry {
         etag: word.into(),
         has_opaque_etag: false,
         symlink_target: None,
+        large: None,
     };
     Entry {
         is_marker: row.is_marker(),
