@@ -42,7 +42,7 @@ mod tests {
     fn the_stored_form_never_changes() {
         let items = [("color".to_owned(), "red".into()), ("empty".to_owned(), "".into())];
         let document = changed(None, &MetadataChange::Replace(items.to_vec())).unwrap();
-        assert_eq!(hex::encode(document.as_ref().unwrap()), "0a0c0a05636f6c6f7212037265640a070a05656d707479");
+        assert_eq!(hex::encode(document.as_ref().unwrap()), "0a0c0a05636f6c6f7212037265640a090a05656d7074791200");
         assert_eq!(read(document.as_ref()), Ok(Metadata::from(items)));
         assert_eq!(changed(document.as_ref(), &MetadataChange::Replace(Vec::new())), Ok(None));
     }

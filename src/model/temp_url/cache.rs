@@ -122,29 +122,37 @@ fn version_of(bucket: &Bucket) -> (BucketId, ConfigVersion) {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use cairn_catalog::query::{Answer, Query};
     use cairn_catalog::reply::Refusal;
     use cairn_runtime::sim;
     use futures::future::join_all;
 
-    use super::{CanonicalId, IDENTITY_FRESH_MAX, QualifiedName, forget_account_keys, signing_keys};
+    use super::{Arc, CanonicalId, IDENTITY_FRESH_MAX, QualifiedName, forget_account_keys, signing_keys};
     use crate::fake_root::FakeRoot;
 
     #[test]
     fn a_flood_shares_its_lookups_until_they_are_old_or_a_key_changes() {
         sim::run(1, |context| async move {
-            let root = FakeRoot::new(|query| match query {
-                Query::FindBucket(_) => Ok(Answer::Refused(Refusal::NoSuchBucket)),
-                _ => Ok(Answer::Refused(Refusal::NoSuchEntity)),
+            let lookups = Arc::new(AtomicUsize::new(0));
+            let counter = Arc::clone(&lookups);
+            let root = FakeRoot::new(move |query| {
+                let refusal = match query {
+                    Query::FindBucket(_) => Refusal::NoSuchBucket,
+                    Query::FindIdentityDocument(_) => Refusal::NoSuchEntity,
+                    _ => return Ok(Answer::Refused(Refusal::NoSuchEntity)),
+                };
+                counter.fetch_add(1, Ordering::Relaxed);
+                Ok(Answer::Refused(refusal))
             });
             let model = root.model(&context).await;
             let owner = CanonicalId { digits: "c0ffee".to_owned() };
             let bucket = QualifiedName::parse("missing").unwrap();
             let lookups_of_flood = async || {
-                let before = root.asked();
                 let found = join_all((0..100).map(|_| signing_keys(&model, &owner, &bucket))).await;
                 assert!(found.into_iter().all(|keys| keys == Ok(Vec::new())));
-                root.asked() - before
+                lookups.swap(0, Ordering::Relaxed)
             };
             assert_eq!(lookups_of_flood().await, 2);
             assert_eq!(lookups_of_flood().await, 0);
