@@ -113,7 +113,7 @@ mod tests {
             b"src",
             b"src/",
             b"/src/",
-            b"SRC/k",
+            b"-src/k",
             b"src/%zz",
             b"src/%ff",
             b"src/a%00",
