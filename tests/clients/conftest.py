@@ -31,6 +31,7 @@ from harness.parts import (
 from harness.processes import Daemon, cairn_binary
 from harness.regions import two_regions
 from harness.steady_load import COUNTS_PREFIX
+from harness.swift import sign_in
 
 # pytest shows the values of a failed `assert` only in test files, and in these modules.
 pytest.register_assert_rewrite(
@@ -332,6 +333,20 @@ def oss(store, bucket):
     from harness.oss_clients import oss_bucket
 
     return oss_bucket(store, bucket)
+
+
+@pytest.fixture(scope="session")
+def dialects(store):
+    """The shared store, with its ports for Swift and OCI at `swift_url` and `oci_url`."""
+    if store.kind == "external":
+        pytest.skip("needs the ports of Swift and OCI")
+    return store.open_dialects()
+
+
+@pytest.fixture
+def swift(dialects, tenant):
+    """A raw client of Swift, signed in as the account of `tenant`."""
+    return sign_in(dialects, tenant.account)
 
 
 @pytest.fixture

@@ -47,6 +47,12 @@ LITESTREAM_DIRECTORY = CACHE / "litestream"
 PYTHON_APPS_DIRECTORY = CACHE / "apps"
 DVC_DIRECTORY = CACHE / "dvc"
 ACTIONLINT_DIRECTORY = CACHE / "actionlint"
+SWIFT_DIRECTORY = CACHE / "swift"
+# swift/suite_outcomes.toml lists the outcomes of this release's tests.
+SWIFT_RELEASE = "2.38.3"
+SWIFT_SOURCES = CACHE / "swift-sources" / f"swift-{SWIFT_RELEASE}"
+# Oracle's CLI finds its commands only below a folder of this name.
+OCI_DIRECTORY = CACHE / "oci" / "site-packages"
 SBOM_DIRECTORY = CACHE / "sbom"
 # Maven Central lacks the server of later releases.
 NESSIE_RELEASE = "0.99.0"
@@ -105,6 +111,8 @@ COMMANDS_OF_PARTS = {
         "fusermount3": "fuse3",
         "/usr/share/fonts/truetype/wqy/wqy-microhei.ttc": "fonts-wqy-microhei",
     },
+    "swift": CLIENTS,
+    "oci": CLIENTS,
     "differential": {**CLIENTS, **SMALL_BROKERS, **LDAP},
     "apps": {
         "docker-registry": "docker-registry",
@@ -194,6 +202,9 @@ def main(parts):
     failed += install_applications() if "apps" in parts else []
     failed += install_release_checkers() if "containers" in parts else []
     failed += install_oss_sdks() if "oss" in parts else []
+    failed += install_swift() + install_rclone() if "swift" in parts else []
+    if "oci" in parts:
+        failed += install_python_packages("oci/requirements.txt", OCI_DIRECTORY) + install_rclone()
     if {"check", "console"} & set(parts):
         failed += install_javascript(CHECKOUT / "src" / "operate" / "console", CONSOLE_NPM_DIRECTORY)
     failed += install_keycloak() if "console" in parts else []
@@ -251,6 +262,22 @@ def install_oss_sdks():
     """Installs Alibaba's SDKs for browsers and for Go. Returns error texts."""
     failed = install_javascript(HERE / "oss" / "js", OSS_NPM_DIRECTORY)
     return failed + built(OSS_GO_DIRECTORY, HERE / "oss" / "go", build_go)
+
+
+def install_swift():
+    """Installs the `swift` command, and Swift's sources: its wheel lacks the functional tests. Returns error texts."""
+    failed = install_python_packages("swift/requirements.txt", SWIFT_DIRECTORY)
+    if (stamp := SWIFT_SOURCES / "installed").exists():
+        return failed
+    (folder := SWIFT_SOURCES.parent).mkdir(parents=True, exist_ok=True)
+    steps = [
+        [sys.executable, "-m", "pip", "download", "-q", "--no-deps", "--no-binary", "swift", f"swift=={SWIFT_RELEASE}"],
+        ["tar", "--extract", "--no-same-owner", "--file", f"swift-{SWIFT_RELEASE}.tar.gz"],
+    ]
+    if not all(succeeds(step, folder) for step in steps):
+        return [*failed, "the sources of Swift could not be installed"]
+    stamp.touch()
+    return failed
 
 
 def install_applications():

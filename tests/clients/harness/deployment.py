@@ -48,6 +48,8 @@ class Deployment:
     secret_key = ROOT_SECRET_KEY
 
     endpoints = ()
+    swift_url = None  # `open_dialects` sets these two
+    oci_url = None
 
     @property
     def endpoint(self):
@@ -206,6 +208,14 @@ class Server(Deployment):
     def disks(self):
         """Returns the data directories."""
         return [self.data / f"disk{number}" for number in range(1, self.disk_count + 1)]
+
+    def open_dialects(self):
+        """Gives the server ports for Swift and for OCI's API, from its next start on."""
+        if self.swift_url is None:
+            swift, oci = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
+            self.settings |= {"CAIRN_SWIFT_LISTEN": swift, "CAIRN_OCI_LISTEN": oci}
+            self.swift_url, self.oci_url = http_url(swift), http_url(oci)
+        return self
 
     def launch(self):
         """Starts the process without waiting for it."""
@@ -421,6 +431,17 @@ class Cluster(Deployment):
         self.stop_processes([self.process(name)])
         self.start_processes([self.process(name)])
 
+    def open_dialects(self):
+        """Restarts the last gateway with ports for Swift and for OCI's API. S3 clients use the first by default."""
+        if self.swift_url is None:
+            gateway = self.processes("gateway")[-1]
+            swift, oci = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
+            configure(gateway, "swift-listen", f'"{swift}"')
+            configure(gateway, "oci-listen", f'"{oci}"')
+            self.restart(gateway["name"])
+            self.swift_url, self.oci_url = http_url(swift), http_url(oci)
+        return self
+
     def kill_everything(self):
         """Kills the supervisor and every process at the same moment."""
         pids = [self.daemon.pid, *(process["pid"] for process in self.processes())]
@@ -526,6 +547,8 @@ def start_deployment(kind, directory):
     if kind == "external":
         return External()
     deployment = START[kind](directory)
+    if kind == "server":
+        deployment.open_dialects()
     try:
         return deployment.start()
     except BaseException as error:

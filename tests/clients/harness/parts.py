@@ -29,6 +29,8 @@ class Part(StrEnum):
     REGIONS = "regions"
     MIGRATION = "migration"
     OSS = "oss"
+    SWIFT = "swift"
+    OCI = "oci"
     SDKS = "sdks"
     DIFFERENTIAL = "differential"
     APPS = "apps"
@@ -46,12 +48,15 @@ CHAOS = CHECKOUT / "chaos"
 CONSOLE = CHECKOUT / "tests" / "clients" / "console"
 MIGRATION = CHECKOUT / "tests" / "clients" / "migration"
 OSS = CHECKOUT / "tests" / "clients" / "oss"
+SWIFT = CHECKOUT / "tests" / "clients" / "swift"
+OCI = CHECKOUT / "tests" / "clients" / "oci"
 HADOOP = CHECKOUT / "tests" / "clients" / "hadoop"
 DIFFERENTIAL = CHECKOUT / "tests" / "clients" / "differential"
 APPS = CHECKOUT / "tests" / "clients" / "apps"
 PEERS = CHECKOUT / "tests" / "clients" / "peers"
 SCALE = CHECKOUT / "tests" / "clients" / "scale"
 FOLDERS = (CHECKOUT / "tests" / "clients", CONSOLE, MIGRATION, OSS, DIFFERENTIAL, APPS, HADOOP, PEERS, SCALE, CHAOS)
+FOLDERS += (SWIFT, OCI)
 
 # Short scenarios that give `core` a proof of the features whose other tests are in other parts.
 CORE_SCENARIOS = {
@@ -99,6 +104,13 @@ CORE_SCENARIOS = {
     "test_oss_content_types.py::test_encrypting_an_existing_object_keeps_its_type_and_its_md5[server-AES256]",
     "test_oss_surface.py::test_the_table_has_every_public_method_once",
     "test_oss_styles.py::test_strangers_get_a_protected_picture_only_through_a_style[policy]",
+    "test_four_dialects.py::test_each_dialect_reads_what_each_has_written[server]",
+    "test_swift_containers.py::test_a_container_is_made_filled_and_deleted[server]",
+    "test_swift_large_objects.py::test_swift_joins_the_segments[server-dynamic]",
+    "test_swift_sharing.py::test_an_upload_url_reads_no_other_object[server]",
+    "test_swift_sign_in.py::test_neither_kind_of_token_passes_for_the_other[server]",
+    "test_oci_requests.py::test_only_a_complete_and_recent_signature_is_accepted[server]",
+    "test_oci_links.py::test_a_link_opens_one_object_until_it_is_revoked[server]",
     "test_bills.py::test_an_account_reads_its_own_bill_and_no_other",
     "test_restore.py::test_bad_backups_are_refused_and_an_interrupted_restore_is_repeated",
     "test_certificates.py::test_a_removed_node_is_refused_until_its_name_is_readmitted",
@@ -157,6 +169,7 @@ NEED_PROMETHEUS = {
 ABOUT_REGIONS = {
     "test_account_guards.py::test_the_guards_follow_a_carried_account",
     "test_compartments.py::test_compartments_follow_a_carried_account",
+    "test_swift_settings.py::test_a_wide_container_and_all_metadata_are_carried_but_no_key",
     "test_failover.py",
     "test_identity_regions.py",
     "test_key_material.py::test_the_other_region_follows_the_schedule_and_takes_an_import_of_its_own",
@@ -268,6 +281,10 @@ def part_by_rules(test: pytest.Function) -> Part:
         return Part.CORE if is_core_scenario(test) else Part.MIGRATION
     if test.path.is_relative_to(OSS) or is_bad_oss_request(test):
         return Part.CORE if is_core_scenario(test) else Part.OSS
+    if test.path.is_relative_to(SWIFT):
+        return Part.CORE if is_core_scenario(test) else Part.SWIFT
+    if test.path.is_relative_to(OCI):
+        return Part.CORE if is_core_scenario(test) else Part.OCI
     if test.path.is_relative_to(DIFFERENTIAL):
         return Part.DIFFERENTIAL
     if test.path.is_relative_to(APPS):

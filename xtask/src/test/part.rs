@@ -13,6 +13,8 @@ pub(super) enum Part {
     Regions,
     Migration,
     Oss,
+    Swift,
+    Oci,
     Sdks,
     Differential,
     Apps,
@@ -29,7 +31,7 @@ pub(super) enum Part {
 }
 
 impl Part {
-    pub(super) const ALL: [Self; 17] = [
+    pub(super) const ALL: [Self; 19] = [
         Self::Rust,
         Self::Rustdoc,
         Self::Core,
@@ -38,6 +40,8 @@ impl Part {
         Self::Regions,
         Self::Migration,
         Self::Oss,
+        Self::Swift,
+        Self::Oci,
         Self::Sdks,
         Self::Differential,
         Self::Apps,
@@ -66,6 +70,8 @@ impl Part {
             Self::Regions => "regions",
             Self::Migration => "migration",
             Self::Oss => "oss",
+            Self::Swift => "swift",
+            Self::Oci => "oci",
             Self::Sdks => "sdks",
             Self::Differential => "differential",
             Self::Apps => "apps",
