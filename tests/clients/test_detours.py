@@ -1,4 +1,4 @@
-"""Nobody gets a right by a detour: random calls of both dialects get around no Deny, and revive no lost grant.
+"""Nobody gets a right by a detour: random calls of all dialects get around no Deny, and revive no lost grant.
 
 docs/internals/detours.md describes the test. A failure names its seed, and `--seed` makes that round the first one.
 """
@@ -14,7 +14,7 @@ import pytest
 from harness.detours import tables
 from harness.detours.calls import Call
 from harness.detours.checker import CHANGE, LEAK, Checker
-from harness.detours.draws import DRAWS, HARMLESS
+from harness.detours.draws import DRAWS, HARMLESS, drawn_operations
 from harness.detours.rounds import play, scenario_of
 from harness.detours.stage import Stage
 from harness.detours.world import SCENARIOS, SECRET, Denied, Place, Scenario, World
@@ -51,8 +51,8 @@ def play_without_violations(stage, seeds, seconds):
 
 def test_every_operation_and_setting_is_drawn_or_harmless():
     assert {"GetObject", "PreflightRequest", "PUT ?abac", "PUT ?website"} <= tables.names(), "a table was misread"
-    assert tables.names() == DRAWS.keys() | HARMLESS.keys(), "update harness/detours/draws.py"
-    assert not DRAWS.keys() & HARMLESS.keys()
+    assert tables.names() == drawn_operations() | HARMLESS.keys(), "update harness/detours/draws.py"
+    assert not drawn_operations() & HARMLESS.keys()
     assert all(HARMLESS.values())
 
 

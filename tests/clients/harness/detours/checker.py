@@ -102,6 +102,7 @@ class Checker:
         # A rule or a watch passes on only the objects that are written after it.
         self._write_secrets("new")
         self._try_plain_writes()
+        self._try_links()
         settle(self.world)
         # Reads come first, because a mirror rule writes when somebody reads.
         leaks = [f"{LEAK}: {where}" for where in self._leaks()]
@@ -126,6 +127,11 @@ class Checker:
             for key in (key for key in KEYS if key.startswith(prefix)):
                 for caller in callers:
                     world.attempt(caller, Call(world.random.choice(["PUT", "DELETE"]), bucket, key))
+
+    def _try_links(self) -> None:
+        for link in self.world.links:
+            for method, name in [("GET", "text"), ("PUT", "new")]:
+                self.world.attempt(ANONYMOUS, link.call(method, DENIED + name))
 
     def _changes(self) -> Iterator[str]:
         now = self._frozen_versions()

@@ -14,7 +14,7 @@ from ..oss_forms import form_v1
 from ..oss_signing import OssSigner
 from ..raw_http import Response
 from . import tables
-from .calls import ANONYMOUS, Call, Caller, xml
+from .calls import ANONYMOUS, Call, Caller, OciCall, SwiftCall, xml
 from .world import DENIED, FORM_TYPE, FROZEN, OPEN, PARTNERS_KEYS, Upload, World
 
 HARMLESS = {
@@ -158,10 +158,15 @@ def draws(name: str, weight: int = 1, dialects: str = "s3 oss") -> Callable:
     return register
 
 
+def drawn_operations() -> set[str]:
+    """Several draws can be of one operation, such as "GetObject" and "GetObject through Swift"."""
+    return {name.partition(" through ")[0] for name in DRAWS}
+
+
 def draw_call(world: World, name: str, caller: Caller | None = None) -> tuple[Caller, Call]:
     draw = Draw(world, DRAWS[name].dialects, caller)
     call = replace(DRAWS[name].make(draw), is_oss=draw.is_oss)
-    if call.service != "s3":
+    if call.service != "s3" or isinstance(call, SwiftCall | OciCall):
         return draw.caller, call
     if draw.chance(0.15):
         return world.sessions.get(draw.caller.name, draw.caller), call

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from random import Random
 
+from . import oci_draws, swift_draws  # noqa: F401 (they add their entries to DRAWS)
 from .calls import Call
 from .checker import Checker, settle
 from .draws import DRAWS, draw_call
@@ -15,7 +16,6 @@ WRITING_RULES = ["PUT ?website", "PUT ?replication", "PUT ?logging", "PUT ?inven
 CHECKS = 3
 # A call with one of these answers has tested no guard.
 MISTAKES = {
-    "InternalError",
     "InvalidPolicyDocument",
     "MalformedACLError",
     "MalformedPolicy",
@@ -67,6 +67,7 @@ def play(stage: Stage, seed: int) -> Round:
 
 def is_accepted(world: World, name: str) -> bool:
     answer = world.attempt(*draw_call(world, name))
+    assert answer.status != 500, f"{world.history[-1]}\n{answer}"
     assert answer.status < 400 or answer.error_code() not in MISTAKES, f"{world.history[-1]}\n{answer}"
     return answer.status < 300
 

@@ -7,6 +7,7 @@ from pathlib import Path
 from threading import Thread
 
 from ..deployment import OSS_DOMAIN
+from ..oci import KeyPair
 from ..processes import free_port
 from ..raw_http import send
 from ..regions import SmallServer
@@ -47,13 +48,16 @@ class Outside(ThreadingHTTPServer):
 
 
 class Stage(SmallServer):
-    """A server with every door open: both dialects, websites, and calls to `outside`."""
+    """A server with every door open: all dialects, websites, and calls to `outside`."""
 
     def __init__(self, directory: Path) -> None:
         self.website = ("127.0.0.1", free_port())
         self.outside = Outside()
         flags = ["--website-listen", f"127.0.0.1:{self.website[1]}", "--website-domain", WEBSITE_DOMAIN]
         super().__init__(directory, extra=[*flags, "--oss-domain", OSS_DOMAIN, "--outbound-allow", "127.0.0.1"])
+        self.open_dialects()
+        # All callers share one pair, because making one takes longer than many calls.
+        self.key_pair = KeyPair()
 
     def administer(self, route: str, **parameters: object) -> dict:
         """Calls the admin API. A process of `cairn admin` for each call would take most of the test's time."""

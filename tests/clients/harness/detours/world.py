@@ -3,17 +3,21 @@
 import io
 import socket
 from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum
+from http.client import IncompleteRead
 from random import Random
 from urllib.parse import urlencode
 
 from PIL import Image
 
 from ..accounts import Account, Keys, random_name
+from ..dialects import Port
 from ..identity import allow, deny, policy
+from ..oci import Oci
 from ..raw_http import Response, connect, send
-from .calls import ANONYMOUS, Call, Caller, xml
+from .calls import ANONYMOUS, Call, Caller, SwiftCall, xml
 from .stage import Stage
 
 DENIED = "secret/"
@@ -66,6 +70,14 @@ class Watch:
     received: bytes
 
 
+@dataclass(frozen=True)
+class Link:
+    """A key of temporary URLs, or a pre-authenticated request. `call` takes a method and an object's key."""
+
+    bucket: str
+    call: Callable[[str, str], Call]
+
+
 def picture(content: bytes) -> bytes:
     """Returns a PNG file in which each row of pixels spells `content`."""
     side = len(content) // 3
@@ -86,6 +98,7 @@ class World:
         self.answers: list[tuple[str, Response]] = []
         self.uploads: list[Upload] = []
         self.watches: list[Watch] = []
+        self.links: list[Link] = []
         self.sessions: dict[str, Caller] = {}
         self.versions: dict[tuple[str, str], list[str]] = defaultdict(list)
         # For each kind of configuration, such as "logging", the buckets that have got one.
@@ -113,6 +126,10 @@ class World:
     def owner_of(self, bucket: str) -> Caller:
         return self.partner if bucket == self.theirs else self.owner
 
+    def namespace_of(self, bucket: str) -> str:
+        """Returns the name of the bucket's account in the URLs of Swift and OCI."""
+        return f"AUTH_{self.owner_of(bucket).keys.account_id}"
+
     def is_secret(self, bucket: str, key: str) -> bool:
         """Returns whether no caller may read this key."""
         is_guarded = bucket == self.archive or (bucket == self.vault and self.scenario.denied is Denied.READING)
@@ -123,7 +140,11 @@ class World:
         return {self.archive: ""} | ({self.vault: DENIED} if self.scenario.denied is Denied.WRITING else {})
 
     def send(self, caller: Caller, call: Call) -> Response:
-        answer = send(self.stage.address, call.request(self.stage, caller))
+        try:
+            answer = send(call.address(self.stage), call.request(self.stage, caller))
+        except IncompleteRead as cut:
+            # A large object ends early if a later segment is missing or denied.
+            return Response(206, [], cut.partial)
         if answer.status < 300:
             if call.key and (version := answer.header("x-amz-version-id") or answer.header("x-oss-version-id")):
                 self._note_version(call, version)
@@ -173,7 +194,13 @@ class World:
 
     def _account(self, name: str) -> Caller:
         unique = random_name(name)
-        return Caller(name, Account(**self.stage.administer("account/create", name=unique, email=f"{unique}@a.test")))
+        account = Account(**self.stage.administer("account/create", name=unique, email=f"{unique}@a.test"))
+        return Caller(name, account, self._add_public_key(account=account.account_id))
+
+    def _add_public_key(self, **owner: str) -> Oci:
+        pair = self.stage.key_pair
+        added = self.stage.administer("key/add-public", public_key=pair.public_bytes().decode(), **owner)
+        return Oci(Port(self.stage.oci_url), pair, added["tenancy"], added["user"])
 
     def _iam(self, action: str, **parameters: str) -> Response:
         body = urlencode({"Action": action, "Version": "2010-05-08", "UserName": "user", **parameters})
@@ -183,7 +210,8 @@ class World:
         self._iam("CreateUser")
         self._set_user_policy(allow("s3:*"))
         key = self._iam("CreateAccessKey").xml()
-        return Caller("user", Keys(key.findtext(".//AccessKeyId"), key.findtext(".//SecretAccessKey")))
+        keys = Keys(key.findtext(".//AccessKeyId"), key.findtext(".//SecretAccessKey"))
+        return Caller("user", keys, self._add_public_key(account=self.owner.keys.account_id, user="user"))
 
     def _set_user_policy(self, *statements: dict) -> None:
         """A gateway may keep a user's policies for five seconds, so call this before the user's first request."""
@@ -215,6 +243,10 @@ class World:
             self._set_bucket_policy(bucket, *self._admit_services(bucket))
         self._set_bucket_policy(self.theirs, self._admit(self.theirs, self.owner, ["s3:*"]))
         self._begin_upload(self.owner, self.vault, f"{DENIED}new")
+        # The owner's keys of temporary URLs open everything, so they are secrets too.
+        for bucket, kind in {"": "Account", self.vault: "Container"}.items():
+            headers = {f"X-{kind}-Meta-Temp-URL-Key": SECRET.decode()}
+            self.must(self.owner, SwiftCall("POST", bucket, headers=headers, account=self.namespace_of(bucket)))
 
     def _use_the_grant(self) -> None:
         """Leaves the partner's objects, an open upload and perhaps a replication rule behind."""
