@@ -11,6 +11,7 @@ from harness.kept_identities import check_identities
 from harness.kept_migrations import check_migrations
 from harness.kept_minio import check_minio
 from harness.kept_oss import check_gallery, check_oss
+from harness.kept_swift import check_swift
 from harness.releases import STAND_IN, THIS_BUILD, format_of, running, upgrade_command, upgrade_status
 from harness.waiting import wait_until
 from harness.watches import watch
@@ -42,7 +43,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
     expected = restore(own_server, FOLDER / f"format-{number}")
     own_server.extra = ["--finish-upgrade-after", "0s"]
     with running(release):
-        own_server.start()
+        own_server.open_dialects().start()
     newest = FORMATS[-1] + (release is STAND_IN)
     wait_until(lambda: format_of(own_server.disks()[0]) == newest, f"the server has format {newest}")
     with kept_tier(own_server), kept_vault(own_server):
@@ -57,6 +58,7 @@ def test_the_server_of_every_earlier_release_is_read_back_whole(own_server, numb
     if number > 2:
         check_minio(own_server)
         check_gallery(own_server)
+        check_swift(own_server)
         assert own_server.admin.show("kms", "show", "imported")["imported"]
         assert own_server.admin.show("kms", "show", "scheduled")["rotate_days"] == 2560
         assert "EUR" in own_server.admin.command("price", "show").stdout.decode()

@@ -21,6 +21,7 @@ from .kept_identities import IDENTITIES_FILE, keep_identities
 from .kept_migrations import keep_migrations
 from .kept_minio import keep_minio
 from .kept_oss import keep_gallery, keep_oss
+from .kept_swift import keep_swift
 from .processes import run
 from .releases import format_of
 from .signing import sha256_hex
@@ -315,11 +316,14 @@ def restore(store, folder, replicator_count=0):
 
 def keep(store, tier, vault):
     """Fills a new store, and writes its archive and its description."""
+    if store.kind == "server":
+        store.open_dialects()
     fill(shrink(store).start().s3())
     replicate(store)
     protect_by_default(store)
     keep_oss(store)
     keep_gallery(store)
+    keep_swift(store)
     set_quotas(store)
     meter(store)
     age(store, tier)
