@@ -14,6 +14,7 @@
 
 mod api;
 mod error;
+mod json;
 mod lifecycle_rules;
 pub mod limits;
 mod links;

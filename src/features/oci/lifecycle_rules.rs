@@ -10,12 +10,14 @@ use cairn_s3::lifecycle::{
     Conditions, Expiration, LifecycleConfiguration, LifecycleRule, MinimumSize, MinioActions, NoncurrentAge,
     NoncurrentTransition, Scope, Transition, When,
 };
-use cairn_s3::limits::LIFECYCLE_RULES_MAX;
+use cairn_s3::limits::{LIFECYCLE_RULES_MAX, RULE_ID_CHARS_MAX};
 use cairn_s3::replication::Switch;
+use cairn_types::KEY_BYTES_MAX;
 use cairn_types::s3::StorageClass;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::error::conflict;
+use crate::json::{self, BoundedList};
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -56,9 +58,22 @@ enum TimeUnit {
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct NameFilter {
+    #[serde(default, deserialize_with = "json::list::<LIFECYCLE_RULES_MAX, _, _, _>")]
     inclusion_prefixes: Option<Vec<String>>,
+    #[serde(default, deserialize_with = "json::list::<LIFECYCLE_RULES_MAX, _, _, _>")]
     inclusion_patterns: Option<Vec<String>>,
+    #[serde(default, deserialize_with = "json::list::<LIFECYCLE_RULES_MAX, _, _, _>")]
     exclusion_patterns: Option<Vec<String>>,
+}
+
+/// Reads the rules of a policy. A rule counts once for each of its prefixes and patterns.
+pub(crate) fn read_rules<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Rule>, D::Error> {
+    let count = |rule: &Rule| {
+        let Some(filter) = &rule.object_name_filter else { return 1 };
+        let lists = [&filter.inclusion_prefixes, &filter.inclusion_patterns, &filter.exclusion_patterns];
+        lists.into_iter().flatten().map(Vec::len).sum::<usize>().max(1)
+    };
+    deserializer.deserialize_any(BoundedList { max: LIFECYCLE_RULES_MAX, count })
 }
 
 /// Makes one S3 rule for each prefix. Those of the rule `logs` get the ids `logs`, `logs#2`, `logs#3` and so on.
@@ -75,10 +90,16 @@ pub(crate) fn to_s3(rules: &[Rule]) -> Result<LifecycleConfiguration, Refusal> {
         if rule.name.is_empty() || rule.time_amount == 0 || rule.name.contains(char::is_control) {
             return Err(Refusal::bad_request("A rule needs a printable name, and a timeAmount of at least 1."));
         }
+        // Each prefix gets a copy of the name.
+        if rule.name.chars().count() > RULE_ID_CHARS_MAX {
+            return Err(Refusal::bad_request(format!(
+                "The name of a rule has at most {RULE_ID_CHARS_MAX} characters."
+            )));
+        }
         let prefixes = filter.inclusion_prefixes.filter(|prefixes| !prefixes.is_empty());
         for (index, prefix) in prefixes.unwrap_or_else(|| vec![String::new()]).into_iter().enumerate() {
-            if prefix.contains('\0') || translated.rules.len() == LIFECYCLE_RULES_MAX {
-                let message = format!("A policy has at most {LIFECYCLE_RULES_MAX} prefixes, and none of them has NUL.");
+            if prefix.contains('\0') || prefix.len() > KEY_BYTES_MAX {
+                let message = format!("A prefix has at most {KEY_BYTES_MAX} bytes, and none of them is NUL.");
                 return Err(Refusal::bad_request(message));
             }
             translated.rules.push(LifecycleRule { id: numbered(&rule.name, index), ..rule.for_prefix(prefix)? });
@@ -258,7 +279,8 @@ mod tests {
     #[test]
     fn each_action_of_an_s3_rule_gets_a_name() {
         let actions = "<Expiration><Days>9</Days></Expiration>\
-            <AbortIncompleteMultipartUpload><DaysAfterInitiation>2</DaysAfterInitiation></AbortIncompleteMultipartUpload>";
+            <AbortIncompleteMultipartUpload><DaysAfterInitiation>2</DaysAfterInitiation>\
+            </AbortIncompleteMultipartUpload>";
         let rules = from_s3(&in_s3(actions)).expect("a counterpart");
         assert_eq!(
             rules.iter().map(|rule| (rule.name.as_str(), rule.time_amount)).collect::<Vec<_>>(),

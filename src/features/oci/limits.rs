@@ -19,6 +19,9 @@ pub const DOCUMENT_BYTES_MAX: usize = 64 * KIB as usize;
 /// The size of a JSON body that lists parts, objects or rules. It holds 1,000 names of the greatest length.
 pub const LIST_DOCUMENT_BYTES_MAX: usize = 2 * MIB as usize;
 
+/// An ETag or the id of a version in a JSON body. Cairn's own have less than 100 bytes.
+pub const ID_BYTES_MAX: usize = 256;
+
 /// The names and values of an object's metadata together, as at OCI.
 pub const OBJECT_METADATA_BYTES_MAX: usize = 4_000;
 

@@ -4,16 +4,19 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use cairn_dialects::{Refusal, Sender, Session};
-use cairn_model::Model;
+use cairn_dialects::{Refusal, Sender, Session, Tenant};
+use cairn_model::buckets::{Bucket, QualifiedName};
 use cairn_model::identity::{Identity, url_namespace};
+use cairn_model::{Model, log_and_convert};
+use cairn_runtime::Instant;
+use cairn_s3::S3Error;
 use cairn_s3::address::form_decode;
-use cairn_types::UnixMillis;
+use cairn_types::{BucketName, UnixMillis};
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use crate::error::{condition_failed, not_authenticated};
-use crate::limits::{DOCUMENT_BYTES_MAX, PAGE_ENTRIES_MAX, PARAMETERS_MAX};
+use crate::limits::{DOCUMENT_BYTES_MAX, MESSAGE_CHARS_MAX, PAGE_ENTRIES_MAX, PARAMETERS_MAX};
 use crate::signature::BODY_DIGEST;
 
 /// OCI's own headers that ask for nothing.
@@ -41,6 +44,13 @@ pub(crate) struct Request<'a> {
 impl<'a> Request<'a> {
     pub(crate) fn new(session: Session<'a>, model: &'a Model) -> Result<Self, Refusal> {
         let parameters = parse_query(session.head.uri.query().unwrap_or_default())?;
+        // A script with an unset variable would otherwise write or delete without its condition.
+        let is_empty = |name: &&str| session.head.headers.get_all(*name).iter().any(|value| is_blank(value.as_bytes()));
+        if !session.head.method.is_safe()
+            && let Some(name) = ["if-match", "if-none-match"].into_iter().find(is_empty)
+        {
+            return Err(Refusal::bad_request(format!("The header {name} is empty.")));
+        }
         Ok(Self { session, model, parameters })
     }
 
@@ -69,14 +79,28 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// Refuses each header that asks for something, unless its name begins with one of `prefixes`.
-    pub(crate) fn takes_headers(&self, prefixes: &[&str]) -> Result<(), Refusal> {
+    /// Refuses each name in the parameter `fields` that is outside `names`.
+    pub(crate) fn takes_fields(&self, names: &[&str]) -> Result<(), Refusal> {
+        if self.fields().all(|field| names.iter().any(|name| field.eq_ignore_ascii_case(name))) {
+            return Ok(());
+        }
+        Err(Refusal::bad_request(format!("The parameter fields takes only these names: {}.", names.join(", "))))
+    }
+
+    /// Refuses each header outside `names` that asks for something. A name that ends in `-` is a prefix.
+    pub(crate) fn takes_headers(&self, names: &[&str]) -> Result<(), Refusal> {
+        self.takes_header_groups(&[names])
+    }
+
+    /// Works like [`Self::takes_headers`], with several lists of names.
+    pub(crate) fn takes_header_groups(&self, groups: &[&[&str]]) -> Result<(), Refusal> {
         // Go's SDK sends some headers with an empty value.
         for (name, _) in self.session.head.headers.iter().filter(|(_, value)| !value.is_empty()) {
             let name = name.as_str();
             let asks =
                 (name.starts_with("opc-") && !HARMLESS_HEADERS.contains(&name)) || GUARDED_HEADERS.contains(&name);
-            if asks && !prefixes.iter().any(|prefix| name.starts_with(prefix)) {
+            let fits = |known: &&str| name == *known || (known.ends_with('-') && name.starts_with(known));
+            if asks && !groups.iter().copied().flatten().any(fits) {
                 return Err(Refusal::not_implemented(&format!("The header {name} of this operation")));
             }
         }
@@ -118,8 +142,11 @@ impl<'a> Request<'a> {
 
     /// Returns whether the parameter `fields` lists `name`.
     pub(crate) fn asks_for(&self, name: &str) -> bool {
-        self.parameter("fields")
-            .is_some_and(|list| list.split(',').any(|field| field.trim().eq_ignore_ascii_case(name)))
+        self.fields().any(|field| field.eq_ignore_ascii_case(name))
+    }
+
+    fn fields(&self) -> impl Iterator<Item = &str> {
+        self.parameter("fields").unwrap_or_default().split(',').map(str::trim).filter(|field| !field.is_empty())
     }
 
     /// Returns `None` for an empty header too.
@@ -152,16 +179,34 @@ impl<'a> Request<'a> {
 
     /// Reads the body, and compares it with the digest that the sender has signed.
     pub(crate) async fn json_up_to<T: DeserializeOwned>(&self, bytes_max: usize) -> Result<T, Refusal> {
+        // Most bodies name the object, so the rights can be checked only after the parsing.
+        if !matches!(self.session.sender, Sender::Caller(_)) {
+            return Err(not_authenticated("A request with a JSON body needs a signature."));
+        }
         let body = self.session.read_document(bytes_max).await?;
-        let is_intact = match self.header(BODY_DIGEST)? {
-            Some(sent) => sent == STANDARD.encode(Sha256::digest(&body)),
-            None => !matches!(self.session.sender, Sender::Caller(_)),
-        };
-        if !is_intact {
+        if self.header(BODY_DIGEST)? != Some(STANDARD.encode(Sha256::digest(&body)).as_str()) {
             return Err(not_authenticated("The body does not match x-content-sha256."));
         }
         serde_json::from_slice(&body).map_err(|error| unreadable(&error.to_string()))
     }
+}
+
+/// Returns the account's present bucket with this name. Checks no rights.
+pub(crate) async fn find_bucket(
+    model: &Model,
+    tenant: &Tenant,
+    name: &BucketName,
+    deadline: Instant,
+) -> Result<Option<Arc<Bucket>>, S3Error> {
+    let name = QualifiedName { namespace: tenant.namespace.clone(), name: name.clone() };
+    let buckets = model.buckets();
+    let found = buckets.find(&name, buckets.moment(), deadline).await.map_err(|error| log_and_convert(&error))?;
+    Ok(found.filter(|bucket| bucket.access.owner == tenant.id))
+}
+
+/// Returns whether an ETag or an id has nothing but quotes and spaces.
+pub(crate) fn is_blank(value: &[u8]) -> bool {
+    value.iter().all(|byte| *byte == b'"' || byte.is_ascii_whitespace())
 }
 
 /// Returns the token for the page after the entry with this name and id. No name has NUL.
@@ -171,8 +216,9 @@ pub(crate) fn page_token(name: &str, id: Option<&str>) -> String {
 
 fn unreadable(reason: &str) -> Refusal {
     match reason.strip_prefix("unknown field `").and_then(|rest| rest.split_once('`')) {
-        Some((field, _)) => Refusal::not_implemented(&format!("The field {field}")),
-        None => Refusal::bad_request(format!("The body cannot be read: {reason}.")).with_code("CannotParseRequest"),
+        Some((field, _)) => Refusal::not_implemented(&format!("The field {field:.MESSAGE_CHARS_MAX$}")),
+        None => Refusal::bad_request(format!("The body cannot be read: {reason:.MESSAGE_CHARS_MAX$}."))
+            .with_code("CannotParseRequest"),
     }
 }
 
@@ -187,7 +233,14 @@ fn parse_query(query: &str) -> Result<Vec<(String, String)>, Refusal> {
         if index == PARAMETERS_MAX {
             return Err(Refusal::bad_request("The query has too many parameters."));
         }
-        let Some((name, value)) = pair.split_once('=').filter(|(_, value)| !value.is_empty()) else { continue };
+        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        if value.is_empty() {
+            // Without the parameter, a delete would hit the current version.
+            if decode(name).is_ok_and(|name| name == "versionId") {
+                return Err(Refusal::bad_request("The parameter versionId is empty."));
+            }
+            continue;
+        }
         let name = decode(name)?;
         match parameters.iter_mut().find(|(known, _)| *known == name) {
             Some((_, list)) if name == "fields" => *list = format!("{list},{}", decode(value)?),
@@ -206,7 +259,7 @@ mod tests {
     fn only_fields_may_be_repeated() {
         let parsed = parse_query("fields=a&prefix=&start=x+%2B&fields=b").expect("a query");
         assert_eq!(parsed, [("fields".to_owned(), "a,b".to_owned()), ("start".to_owned(), "x +".to_owned())]);
-        for query in ["prefix=a&prefix=b", "prefix=%00", "prefix=%zz", &"&".repeat(40)] {
+        for query in ["prefix=a&prefix=b", "prefix=%00", "prefix=%zz", "versionId=", "versionId", &"&".repeat(40)] {
             assert!(parse_query(query).is_err(), "{query}");
         }
     }

@@ -8,7 +8,11 @@ use cairn_types::{BucketId, UnixMillis};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+/// The bucket logs find a secret in a URL by its 43 characters.
 const SECRET_BYTES: usize = 32;
+
+/// The parameter that shows the id of a link in the bucket's access log.
+pub(super) const LOGGED_ID: &str = "preauthenticated-request";
 
 record! {
     /// A later release may add a field that narrows a link, so an unknown field makes the link unusable.
@@ -133,7 +137,7 @@ mod tests {
             expires: UnixMillis(4),
             ..Link::default()
         };
-        assert_eq!(hex::encode(link.encode()), "GOLDEN");
+        assert_eq!(hex::encode(link.encode()), "0a016e100222016f280130013801400148035004");
         assert_eq!(Link::decode(link.encode()).ok(), Some(link));
     }
 }

@@ -3,7 +3,7 @@
 use cairn_catalog::format::PUBLIC_KEYS_FORMAT;
 use cairn_dialects::{Answer, Refusal};
 use cairn_model::identity::Delegation;
-use cairn_model::{log_and_convert, unfinished_upgrade};
+use cairn_model::{log_and_convert, sharing, unfinished_upgrade};
 use cairn_policy::Action;
 use cairn_s3::address::encode_key;
 use cairn_s3::header::parse_iso_date;
@@ -13,8 +13,8 @@ use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::link::{AccessType, Link, Secret};
-use super::store::Store;
+use super::link::{AccessType, LOGGED_ID, Link, Secret};
+use super::store::{KnownKeys, Store};
 use crate::error::not_found;
 use crate::limits::LINK_NAME_BYTES_MAX;
 use crate::request::{Request, page_token};
@@ -83,6 +83,7 @@ pub(crate) async fn create(request: &Request<'_>, bucket: &BucketName) -> Result
     }
     let secret = Secret::new(request.model.context().entropy.bytes());
     Store::new(request.model, &request.session.tenant).add(bucket, &secret.id(), &link).await?;
+    request.session.name_in_log(LOGGED_ID, secret.id());
     let object = if link.is_prefix { "" } else { &link.object };
     let path = format!("/p/{}/n/{}/b/{bucket}/o/{}", secret.expose(), request.namespace(), encode_key(object));
     let scheme = request.session.client().scheme();
@@ -115,8 +116,17 @@ pub(crate) async fn list(request: &Request<'_>, bucket: &BucketName) -> Result<A
     let store = Store::new(request.model, &request.session.tenant);
     let view = View::of(request, &store, bucket).await?;
     let prefix = request.parameter("objectNamePrefix").unwrap_or_default();
-    let mut links = store.of_bucket(bucket, &after).await?;
-    links.retain(|(_, link)| view.shows(link) && link.object.starts_with(prefix));
+    let mut keys = KnownKeys::default();
+    let mut links = Vec::new();
+    for (id, link) in store.of_bucket(bucket, &after).await? {
+        if view.shows(&link) && link.object.starts_with(prefix) && !store.has_lost_key(&link.creator, &mut keys).await?
+        {
+            links.push((id, link));
+        }
+        if links.len() > limit {
+            break;
+        }
+    }
     let next = (links.len() > limit).then(|| page_token(&links[limit - 1].0, None));
     Ok(page_answer(&links.iter().take(limit).map(|(id, link)| summary(id, link)).collect::<Vec<_>>(), next))
 }
@@ -128,6 +138,9 @@ pub(crate) async fn get(request: &Request<'_>, bucket: &BucketName, id: &str) ->
 pub(crate) async fn revoke(request: &Request<'_>, bucket: &BucketName, id: &str) -> Result<Answer, Refusal> {
     find(request, bucket, id).await?;
     Store::new(request.model, &request.session.tenant).remove(bucket, id).await?;
+    let caller = request.member()?;
+    let about = format!("link {id} of bucket '{bucket}' of account {}", caller.account_id());
+    sharing::log_change("DeletePreauthenticatedRequest", &about, caller.access_key());
     Ok(Answer::empty(StatusCode::NO_CONTENT))
 }
 
@@ -135,8 +148,13 @@ async fn find(request: &Request<'_>, bucket: &BucketName, id: &str) -> Result<Li
     request.takes_nothing()?;
     let store = Store::new(request.model, &request.session.tenant);
     let view = View::of(request, &store, bucket).await?;
-    let link = store.get(bucket, id).await?.filter(|link| view.shows(link));
-    link.ok_or_else(|| not_found("The pre-authenticated request does not exist, or is that of another user."))
+    match store.get(bucket, id).await?.filter(|link| view.shows(link)) {
+        Some(link) if !store.has_lost_key(&link.creator, &mut KnownKeys::default()).await? => {
+            request.session.name_in_log(LOGGED_ID, id.to_owned());
+            Ok(link)
+        }
+        _ => Err(not_found("The pre-authenticated request does not exist, or is that of another user.")),
+    }
 }
 
 /// The links that a caller may see and revoke.

@@ -10,7 +10,7 @@ use cairn_s3::address::encode_key;
 use cairn_types::BucketName;
 use http::StatusCode;
 
-use super::link::{Link, Secret};
+use super::link::{LOGGED_ID, Link, Secret};
 use super::store::Store;
 use crate::error::not_found;
 use crate::operations::object::{self, OVERRIDES};
@@ -46,6 +46,7 @@ pub(crate) async fn serve(
     };
     model.identities().note_use(&creator, UsedService::Oci);
     let session = visit.begin(Sender::Link { creator, made: Some(link.created) }, tenant).await?;
+    session.name_in_log(LOGGED_ID, secret.id());
     let request = Request::new(session, model)?;
     match target {
         Target::Bucket(_, OnBucket::ListObjects) if link.may_list => {
@@ -106,7 +107,9 @@ async fn on_object(
         OnObject::PartThroughLink { upload, part } => {
             Box::pin(Upload { object, id: upload }.add_part(request, part)).await
         }
-        OnObject::CommitThroughLink { upload } => Box::pin(Upload { object, id: upload }.complete(request, None)).await,
+        OnObject::CommitThroughLink { upload } => {
+            Box::pin(Upload { object, id: upload }.complete_with_all_parts(request)).await
+        }
         OnObject::AbortThroughLink { upload } => Box::pin(Upload { object, id: upload }.abort(request)).await,
         _ => Err(no_such_link()),
     }

@@ -4,31 +4,35 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cairn_catalog::command::{ChangeIdentities, CommandBody, PutIdentityDocument, VersionCheck};
-use cairn_catalog::query::{FindIdentityDocument, FindSpelling, ListIdentityDocuments};
+use cairn_catalog::query::{FindAccessKey, FindIdentityDocument, FindSpelling, ListIdentityDocuments};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::{IdentityDocumentRow, REVISION_KIND};
 use cairn_dialects::Tenant;
 use cairn_metadata::{MetadataError, Route};
-use cairn_model::buckets::QualifiedName;
+use cairn_model::identity::Delegation;
+use cairn_model::identity::documents::LINK_KIND as KIND;
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_model::{Model, log_and_convert};
 use cairn_runtime::Instant;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::record::Record;
-use cairn_types::{BucketId, BucketName};
+use cairn_types::{BucketId, BucketName, UnixMillis};
 
 use super::link::Link;
 use crate::limits::{
     LINK_ATTEMPTS_MAX, LINK_PAUSE_MILLISECONDS, LINKS_PER_ACCOUNT_MAX, LINKS_SWEPT_MAX, PAGE_ENTRIES_MAX,
 };
-
-const KIND: &str = "preauthenticated-request";
+use crate::request::find_bucket;
 
 pub(super) struct Store<'a> {
     model: &'a Model,
     tenant: &'a Tenant,
     deadline: Instant,
 }
+
+/// The keys that one request has looked up, by id, with the times of their creation. `None` for a missing key.
+#[derive(Default)]
+pub(super) struct KnownKeys(BTreeMap<String, Option<UnixMillis>>);
 
 impl<'a> Store<'a> {
     pub(super) fn new(model: &'a Model, tenant: &'a Tenant) -> Self {
@@ -37,11 +41,22 @@ impl<'a> Store<'a> {
 
     /// Returns the id of the account's present bucket with this name.
     pub(super) async fn bucket_id(&self, name: &BucketName) -> Result<Option<BucketId>, S3Error> {
-        let name = QualifiedName { namespace: self.tenant.namespace.clone(), name: name.clone() };
-        let buckets = self.model.buckets();
-        let found =
-            buckets.find(&name, buckets.moment(), self.deadline).await.map_err(|error| log_and_convert(&error))?;
-        Ok(found.filter(|bucket| bucket.access.owner == self.tenant.id).map(|bucket| bucket.id))
+        Ok(find_bucket(self.model, self.tenant, name, self.deadline).await?.map(|bucket| bucket.id))
+    }
+
+    /// Returns whether the key that has made a link is deleted or made anew. A disabled key can come back, so this asks
+    /// the catalog: the cache of identities has one answer for both.
+    pub(super) async fn has_lost_key(&self, creator: &Delegation, known: &mut KnownKeys) -> Result<bool, S3Error> {
+        let id = &creator.key.id;
+        if !known.0.contains_key(id) {
+            let query = FindAccessKey { id: id.clone(), ..FindAccessKey::default() };
+            let created = match self.model.metadata().query(Route::ROOT, query, self.deadline).await {
+                Err(MetadataError::Refused(Refusal::NoSuchEntity)) => None,
+                found => Some(found.map_err(|error| log_and_convert(&error))?.key.created),
+            };
+            known.0.insert(id.clone(), created);
+        }
+        Ok(known.0[id] != Some(creator.key.created))
     }
 
     /// Returns a link even if it has expired, or if its bucket is gone.
@@ -136,10 +151,11 @@ impl<'a> Store<'a> {
         Ok(dead)
     }
 
-    /// Returns the documents of links that have expired, or whose bucket is gone.
+    /// Returns the documents of links that have expired, or whose bucket or key is gone.
     async fn dead_links(&self) -> Result<Vec<String>, S3Error> {
         let now = self.model.context().clock.wall();
         let mut buckets: BTreeMap<String, Option<BucketId>> = BTreeMap::new();
+        let mut keys = KnownKeys::default();
         let mut dead = Vec::new();
         for (name, link) in self.scan("", String::new()).await? {
             let Some(bucket) = name.split('/').next().and_then(|bucket| BucketName::parse(bucket).ok()) else {
@@ -148,7 +164,10 @@ impl<'a> Store<'a> {
             if link.expires > now && !buckets.contains_key(bucket.as_str()) {
                 buckets.insert(bucket.to_string(), self.bucket_id(&bucket).await?);
             }
-            if link.expires <= now || buckets.get(bucket.as_str()) != Some(&Some(link.bucket)) {
+            if link.expires <= now
+                || buckets.get(bucket.as_str()) != Some(&Some(link.bucket))
+                || self.has_lost_key(&link.creator, &mut keys).await?
+            {
                 dead.push(name);
             }
             if dead.len() == LINKS_SWEPT_MAX {

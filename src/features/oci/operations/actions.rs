@@ -19,6 +19,7 @@ use super::Object;
 use super::object::facts;
 use super::object_headers::{show_version, with_optional};
 use crate::error::status_of;
+use crate::json;
 use crate::limits::{LIST_DOCUMENT_BYTES_MAX, RESTORE_HOURS_MAX};
 use crate::request::Request;
 use crate::route::object_name;
@@ -29,8 +30,11 @@ use crate::spelling::json_answer;
 struct Rename {
     source_name: String,
     new_name: String,
+    #[serde(default, deserialize_with = "json::optional_id")]
     src_obj_if_match_e_tag: Option<String>,
+    #[serde(default, deserialize_with = "json::optional_id")]
     new_obj_if_match_e_tag: Option<String>,
+    #[serde(default, deserialize_with = "json::optional_id")]
     new_obj_if_none_match_e_tag: Option<String>,
 }
 
@@ -60,6 +64,7 @@ pub(super) async fn rename(request: &Request<'_>, bucket: &BucketName) -> Result
 struct Restore {
     object_name: String,
     hours: Option<u32>,
+    #[serde(default, deserialize_with = "json::optional_id")]
     version_id: Option<String>,
 }
 
@@ -87,6 +92,7 @@ pub(super) async fn restore(request: &Request<'_>, bucket: &BucketName) -> Resul
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct Batch {
+    #[serde(deserialize_with = "json::list::<DELETE_OBJECTS_MAX, _, _, _>")]
     objects: Vec<BatchEntry>,
     is_skip_deleted_result: Option<bool>,
 }
@@ -95,13 +101,14 @@ struct Batch {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct BatchEntry {
     object_name: String,
+    #[serde(default, deserialize_with = "json::optional_id")]
     if_match: Option<String>,
 }
 
 pub(super) async fn delete_objects(request: &Request<'_>, bucket: &BucketName) -> Result<Answer, Refusal> {
     request.takes_nothing()?;
     let sent: Batch = request.json_up_to(LIST_DOCUMENT_BYTES_MAX).await?;
-    if !(1..=DELETE_OBJECTS_MAX).contains(&sent.objects.len()) {
+    if sent.objects.is_empty() {
         return Err(Refusal::bad_request(format!("A batch has 1 to {DELETE_OBJECTS_MAX} objects.")));
     }
     let mut xml = XmlWriter::new("Delete");

@@ -69,6 +69,22 @@ struct Settings {
     compartment: Option<Compartment>,
 }
 
+impl Settings {
+    fn is_empty(&self) -> bool {
+        matches!(
+            self,
+            Self {
+                metadata: MetadataChange::Keep,
+                public_access: None,
+                tags: None,
+                kms_key: None,
+                versioning: None,
+                compartment: None
+            }
+        )
+    }
+}
+
 impl Details {
     fn into_settings(self, request: &Request<'_>) -> Result<Settings, Refusal> {
         let lacking = [
@@ -165,6 +181,10 @@ pub(super) async fn update(request: &Request<'_>, name: &BucketName) -> Result<A
     {
         return Err(Refusal::bad_request("Versioning can be suspended, but not disabled."));
     }
+    // No call would check a right, so the request counts as a read.
+    if settings.is_empty() {
+        return Ok(show(request, name, describe(request, name).await?));
+    }
     apply(request, name, settings).await?;
     after_change(request, name).await
 }
@@ -248,6 +268,7 @@ pub(super) async fn delete(request: &Request<'_>, name: &BucketName) -> Result<A
 /// Serves GET and HEAD.
 pub(super) async fn get(request: &Request<'_>, name: &BucketName) -> Result<Answer, Refusal> {
     request.takes_parameters(&["fields"])?;
+    request.takes_fields(&["approximateCount", "approximateSize", "autoTiering"])?;
     request.takes_headers(&["if-match", "if-none-match"])?;
     let bucket = describe(request, name).await?;
     let etag = bucket.version.to_string();
@@ -288,8 +309,10 @@ async fn after_change(request: &Request<'_>, name: &BucketName) -> Result<Answer
 fn show(request: &Request<'_>, name: &BucketName, bucket: DescribeBucketOutput) -> Answer {
     let tenant = &request.session.tenant;
     let etag = bucket.version.to_string();
-    let metadata: BTreeMap<_, _> =
-        bucket.metadata.iter().flatten().map(|(name, value)| (name, String::from_utf8_lossy(value))).collect();
+    let metadata: Option<BTreeMap<_, _>> = bucket
+        .metadata
+        .as_ref()
+        .map(|items| items.iter().map(|(name, value)| (name, String::from_utf8_lossy(value))).collect());
     let public_access = bucket.public_access.map(|access| match access {
         PublicAccess::Private => "NoPublicAccess",
         PublicAccess::Objects => "ObjectReadWithoutList",

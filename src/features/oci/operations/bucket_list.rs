@@ -14,6 +14,7 @@ use crate::spelling::{compartment_id, page_answer, parse_compartment};
 
 pub(super) async fn list(request: &Request<'_>) -> Result<Answer, Refusal> {
     request.takes_parameters(&["compartmentId", "limit", "page", "fields"])?;
+    request.takes_fields(&["tags"])?;
     request.takes_headers(&[])?;
     request.member()?;
     let compartment = parse_compartment(&request.session.tenant, request.required_parameter("compartmentId")?)?;

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use cairn_dialects::{Answer, Refusal};
+use cairn_model::limits::CATALOG_WAIT_MAX;
+use cairn_policy::Action;
 use cairn_s3::operation::{CopyMetadata, CopyObject, SelfCopy};
 use cairn_types::s3::StandardHeaders;
 use cairn_types::{BucketName, VersionId};
@@ -11,10 +13,13 @@ use serde::Deserialize;
 
 use super::object::facts;
 use super::object_headers::{
-    SOURCE_KEY, SOURCE_KEY_TO_READ, metadata_of_fields, with_customer_key, with_encryption, with_optional, with_tier,
+    ENCRYPTION, SOURCE_KEY, SOURCE_KEY_TO_READ, metadata_of_fields, with_customer_key, with_encryption, with_optional,
+    with_tier,
 };
 use super::{Object, work_request};
-use crate::request::Request;
+use crate::error::conflict;
+use crate::json;
+use crate::request::{Request, find_bucket};
 use crate::route::{bucket_name, object_name};
 use crate::spelling::Tier;
 
@@ -22,13 +27,17 @@ use crate::spelling::Tier;
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct Copy {
     source_object_name: String,
+    #[serde(default, deserialize_with = "json::optional_id")]
     source_object_if_match_e_tag: Option<String>,
+    #[serde(default, deserialize_with = "json::optional_id")]
     source_version_id: Option<String>,
     destination_region: String,
     destination_namespace: String,
     destination_bucket: String,
     destination_object_name: String,
+    #[serde(default, deserialize_with = "json::optional_id")]
     destination_object_if_match_e_tag: Option<String>,
+    #[serde(default, deserialize_with = "json::optional_id")]
     destination_object_if_none_match_e_tag: Option<String>,
     destination_object_metadata: Option<BTreeMap<String, String>>,
     destination_object_storage_tier: Option<Tier>,
@@ -37,7 +46,7 @@ struct Copy {
 /// Copies the object before it answers, so a failure is the error of this request.
 pub(super) async fn copy(request: &Request<'_>, bucket: &BucketName) -> Result<Answer, Refusal> {
     request.takes_parameters(&[])?;
-    request.takes_headers(&["opc-sse-", "opc-source-sse-customer-"])?;
+    request.takes_header_groups(&[&ENCRYPTION, &SOURCE_KEY.oci])?;
     let sent: Copy = request.json().await?;
     check_destination(request, &sent)?;
     let source = Object { bucket, key: &object_name(&sent.source_object_name)? };
@@ -49,7 +58,7 @@ pub(super) async fn copy(request: &Request<'_>, bucket: &BucketName) -> Result<A
     let mut source_etag = sent.source_object_if_match_e_tag;
     let mut metadata = CopyMetadata::Copy;
     let mut call = destination.call(Method::PUT).copy_of(&request.session.tenant, bucket, source.key, version.as_ref());
-    // OCI replaces the metadata and keeps headers such as Content-Type. S3 replaces both, so the headers are read first.
+    // OCI replaces the metadata and keeps headers such as Content-Type. S3 replaces both, so read the headers.
     if let Some(fields) = sent.destination_object_metadata.filter(|fields| !fields.is_empty()) {
         let user_metadata = metadata_of_fields(fields)?;
         let head = source.call(Method::HEAD).optional_parameter("versionId", sent.source_version_id.as_deref());
@@ -93,6 +102,7 @@ fn check_destination(request: &Request<'_>, sent: &Copy) -> Result<(), Refusal> 
 struct TierChange {
     object_name: String,
     storage_tier: Tier,
+    #[serde(default, deserialize_with = "json::optional_id")]
     version_id: Option<String>,
 }
 
@@ -104,8 +114,24 @@ pub(super) async fn change_tier(request: &Request<'_>, bucket: &BucketName) -> R
         return Err(Refusal::not_implemented("A change of the tier of one version"));
     }
     let object = Object { bucket, key: &object_name(&sent.object_name)? };
+    refuse_object_lock(request, object).await?;
     let call = object.call(Method::PUT).copy_of(&request.session.tenant, bucket, object.key, None);
     let amend = |copy: &mut CopyObject| copy.onto_itself = SelfCopy::Updates;
     request.session.run_with(with_tier(call, Some(sent.storage_tier)), amend).await?;
     Ok(Answer::empty(StatusCode::OK))
+}
+
+/// The copy would become the current version without the lock of its source. The check covers the whole bucket, because
+/// a lock can be hidden from the caller, or can be set during the copy.
+async fn refuse_object_lock(request: &Request<'_>, object: Object<'_>) -> Result<(), Refusal> {
+    let deadline = request.model.context().clock.now() + CATALOG_WAIT_MAX;
+    let bucket = find_bucket(request.model, &request.session.tenant, object.bucket, deadline).await?;
+    if !bucket.is_some_and(|bucket| bucket.settings.object_lock) {
+        return Ok(());
+    }
+    request.session.authorise_object(object.bucket, object.key, Action::GetObject).await?;
+    Err(conflict(
+        "This bucket has Object Lock. A change of the tier would add a version without the object's lock. Use a \
+         lifecycle rule to move the object.",
+    ))
 }

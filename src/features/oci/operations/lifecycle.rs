@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::bucket::configure;
-use crate::lifecycle_rules::{Rule, from_s3, to_s3};
+use crate::lifecycle_rules::{Rule, from_s3, read_rules, to_s3};
 use crate::limits::LIST_DOCUMENT_BYTES_MAX;
 use crate::request::Request;
 use crate::spelling::json_answer;
@@ -20,7 +20,8 @@ use crate::spelling::json_answer;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Policy {
-    items: Option<Vec<Rule>>,
+    #[serde(default, deserialize_with = "read_rules")]
+    items: Vec<Rule>,
 }
 
 pub(super) async fn get(request: &Request<'_>, name: &BucketName) -> Result<Answer, Refusal> {
@@ -33,8 +34,10 @@ pub(super) async fn get(request: &Request<'_>, name: &BucketName) -> Result<Answ
 pub(super) async fn put(request: &Request<'_>, name: &BucketName) -> Result<Answer, Refusal> {
     request.takes_parameters(&[])?;
     request.takes_headers(&["if-match", "if-none-match"])?;
+    request.session.authorise(name, Action::PutLifecycleConfiguration).await?;
     let sent: Policy = request.json_up_to(LIST_DOCUMENT_BYTES_MAX).await?;
-    let wanted = to_s3(&sent.items.unwrap_or_default())?;
+    let wanted = to_s3(&sent.items)?;
+    // The policy may have changed while the body arrived.
     let bucket = request.session.authorise(name, Action::PutLifecycleConfiguration).await?;
     let present = stored(&bucket)?;
     request.check_conditions(present.as_ref().map(etag).as_deref())?;

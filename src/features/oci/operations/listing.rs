@@ -1,9 +1,9 @@
 //! Lists objects and their versions.
 
 use cairn_dialects::{Answer, Call, Refusal};
-use cairn_s3::S3Error;
 use cairn_s3::operation::{ListObjectVersions, ListObjectsV2, ListObjectsV2Output, VersionEntry, VersionListEntry};
 use cairn_s3::response::{ListEntry, ObjectEntry, ObjectType};
+use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketName, KEY_BYTES_MAX, VersionId};
 use http::Method;
 use serde::Serialize;
@@ -12,6 +12,9 @@ use crate::request::{Request, page_token};
 use crate::spelling::{Tier, json_answer, md5_of, page_answer};
 
 const PARAMETERS: [&str; 8] = ["page", "prefix", "start", "startAfter", "end", "limit", "delimiter", "fields"];
+
+const FIELDS: [&str; 8] =
+    ["name", "size", "etag", "md5", "timeCreated", "timeModified", "storageTier", "archivalState"];
 
 /// The optional fields of an entry that a request asks for.
 struct Fields {
@@ -116,9 +119,12 @@ pub(crate) async fn objects(
     prefix: Option<&str>,
 ) -> Result<Answer, Refusal> {
     request.takes_parameters(&PARAMETERS[1..])?;
+    request.takes_fields(&FIELDS)?;
     request.takes_headers(&[])?;
     let call = list_call(request, bucket, prefix).parameter("list-type", "2");
-    let listed = page_of_objects(request, call.clone(), start_after(request), request.limit()?).await?;
+    let limit = request.limit()?;
+    let after = first_marker(request, bucket, prefix, Listed::Objects).await?;
+    let listed = page_of_objects(request, call.clone(), after, limit).await?;
     let fields = Fields::of(request);
     let mut page = ObjectPage::default();
     for entry in &listed.entries {
@@ -158,11 +164,18 @@ fn last_passed(page: &ListObjectsV2Output) -> Option<String> {
 
 pub(super) async fn versions(request: &Request<'_>, bucket: &BucketName) -> Result<Answer, Refusal> {
     request.takes_parameters(&PARAMETERS)?;
+    request.takes_fields(&FIELDS)?;
     request.takes_headers(&[])?;
     let call = list_call(request, bucket, request.parameter("prefix"))
         .parameter("versions", "")
         .parameter("max-keys", &request.limit()?.to_string());
-    let (name, id) = request.page()?.unwrap_or_else(|| (start_after(request).unwrap_or_default(), String::new()));
+    let (name, id) = match request.page()? {
+        Some(page) => page,
+        None => {
+            let after = first_marker(request, bucket, request.parameter("prefix"), Listed::Versions).await?;
+            (after.unwrap_or_default(), String::new())
+        }
+    };
     let amend = |list: &mut ListObjectVersions| {
         list.key_marker = name;
         list.version_id_marker = Some(id).filter(|id| !id.is_empty()).and_then(|id| VersionId::parse_any(&id));
@@ -200,9 +213,70 @@ fn is_before_end(request: &Request<'_>, name: &str) -> bool {
     request.parameter("end").is_none_or(|end| name < end)
 }
 
+#[derive(Clone, Copy)]
+enum Listed {
+    Objects,
+    Versions,
+}
+
 /// Combines `start` and `startAfter` into S3's marker, which is exclusive.
-fn start_after(request: &Request<'_>) -> Option<String> {
-    request.parameter("start").map(just_before).max(request.parameter("startAfter").map(str::to_owned))
+///
+/// S3 skips the folder `logs/` if the marker is `logs/b`. OCI lists that folder if it has a later name, such as `logs/c`.
+/// The marker then moves in front of the folder.
+async fn first_marker(
+    request: &Request<'_>,
+    bucket: &BucketName,
+    prefix: Option<&str>,
+    listed: Listed,
+) -> Result<Option<String>, S3Error> {
+    let start = request.parameter("start").map(|name| (just_before(name), name));
+    let start_after = request.parameter("startAfter").map(|name| (name.to_owned(), name));
+    let Some((marker, name)) = start.max(start_after) else { return Ok(None) };
+    let folder = request.parameter("delimiter").and_then(|delimiter| {
+        let (_, below) = name.strip_prefix(prefix.unwrap_or_default())?.split_once(delimiter)?;
+        // A client that pages with `startAfter` names the last folder itself, and must not get it again.
+        name.strip_suffix(below).filter(|_| !below.is_empty())
+    });
+    let Some(folder) = folder else { return Ok(Some(marker)) };
+    let is_listed = match Box::pin(has_name_after(request, bucket, folder, marker.clone(), listed)).await {
+        // The answer must not reveal the names in a folder that the caller may not list.
+        Err(error) if error.code == S3ErrorCode::AccessDenied => true,
+        found => found?,
+    };
+    Ok(Some(if is_listed { just_before(folder) } else { marker }))
+}
+
+/// Returns whether `folder` has a name between `marker` and the request's end. A search that stops early, among many
+/// delete markers, counts as a find.
+async fn has_name_after(
+    request: &Request<'_>,
+    bucket: &BucketName,
+    folder: &str,
+    marker: String,
+    listed: Listed,
+) -> Result<bool, S3Error> {
+    let call = Call::on_bucket(Method::GET, bucket).parameter("prefix", folder);
+    match listed {
+        Listed::Objects => {
+            let page = page_of_objects(request, call.parameter("list-type", "2"), Some(marker), 1).await?;
+            Ok(page
+                .entries
+                .first()
+                .map_or(page.is_truncated, |first| is_before_end(request, first.position().as_str())))
+        }
+        Listed::Versions => {
+            let call = call.parameter("versions", "").parameter("max-keys", "1");
+            let amend = |list: &mut ListObjectVersions| list.key_marker = marker;
+            let page = request.session.run_with(call, amend).await?.output;
+            Ok(match page.entries.first() {
+                Some(VersionListEntry::Version(VersionEntry::Object { object, .. })) => {
+                    is_before_end(request, &object.key)
+                }
+                Some(VersionListEntry::Version(VersionEntry::DeleteMarker { key, .. })) => is_before_end(request, key),
+                Some(VersionListEntry::CommonPrefix(_)) | None => page.is_truncated,
+            })
+        }
+    }
 }
 
 /// Returns the greatest possible name below `name`. For `ab`, that is `aa` and then the highest characters that fit.

@@ -10,6 +10,7 @@ mod namespace;
 pub(crate) mod object;
 mod object_headers;
 pub(crate) mod upload;
+mod upload_condition;
 mod upload_list;
 mod work_request;
 

@@ -16,9 +16,9 @@ use http::{Method, StatusCode};
 
 use super::Object;
 use super::object_headers::{
-    METADATA_PREFIX, OWN_KEY, STORED_HEADERS, checksum_algorithm, metadata_of_headers, show_checksum, show_md5,
-    show_metadata, show_version, with_conditions, with_content, with_customer_key, with_encryption, with_optional,
-    with_tier, written,
+    CHECKSUMS, ENCRYPTION, METADATA_PREFIX, OWN_KEY, STORED_HEADERS, checksum_algorithm, explain_missing_digest,
+    metadata_of_headers, show_checksum, show_md5, show_metadata, show_version, with_conditions, with_content,
+    with_customer_key, with_encryption, with_optional, with_tier, written,
 };
 use crate::request::Request;
 use crate::spelling::{Tier, md5_of};
@@ -53,7 +53,8 @@ pub(super) async fn facts(request: &Request<'_>, call: Call) -> Result<Box<Objec
 
 /// A read ignores unknown parameters, because web pages add them to get past caches.
 fn read_call(request: &Request<'_>, call: Call) -> Result<Call, Refusal> {
-    request.takes_headers(&["if-", "opc-sse-customer-"])?;
+    let conditions = ["if-match", "if-none-match", "if-modified-since", "if-unmodified-since", "if-range"];
+    request.takes_header_groups(&[&conditions, &OWN_KEY.oci])?;
     let mut call = call
         .optional_parameter("versionId", request.parameter("versionId"))
         .same_headers(&request.session.head.headers, &[RANGE, IF_RANGE, IF_MODIFIED_SINCE, IF_UNMODIFIED_SINCE])
@@ -102,15 +103,10 @@ fn show(request: &Request<'_>, mut in_s3: ResponseHead, facts: Option<Box<Object
 
 pub(crate) async fn put(request: &Request<'_>, object: Object<'_>) -> Result<Answer, Refusal> {
     request.takes_parameters(&[])?;
-    request.takes_headers(&[
-        "if-match",
-        "if-none-match",
-        "storage-tier",
-        "opc-sse-",
-        "opc-checksum-algorithm",
-        "opc-content-crc32c",
-        "opc-content-sha256",
-        METADATA_PREFIX,
+    request.takes_header_groups(&[
+        &["if-match", "if-none-match", "storage-tier", METADATA_PREFIX],
+        &ENCRYPTION,
+        &CHECKSUMS,
     ])?;
     let metadata = metadata_of_headers(request)?;
     let mut call = object.call(Method::PUT).same_headers(&request.session.head.headers, &STORED_HEADERS);
@@ -123,7 +119,7 @@ pub(crate) async fn put(request: &Request<'_>, object: Object<'_>) -> Result<Ans
     call = with_tier(call, request.header("storage-tier")?.map(Tier::parse).transpose()?);
     call = with_content(with_encryption(with_conditions(call, request)?, request)?, request)?;
     let served = request.session.run_with(call, |put: &mut PutObject| put.user_metadata = metadata).await;
-    let stored = served.map_err(missing_fails_condition)?.output;
+    let stored = served.map_err(explain_missing_digest).map_err(missing_fails_condition)?.output;
     let mut answer =
         written(&stored.etag, stored.version_id.as_ref(), stored.last_modified.unwrap_or_else(|| request.now()));
     show_md5(&mut answer, stored.md5);

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use cairn_dialects::{Answer, Call, Refusal};
 use cairn_s3::checksum::{ChecksumValue, Md5Digest, ObjectChecksum};
 use cairn_s3::header::{UserMetadata, format_http_date};
+use cairn_s3::lock::RequestedLock;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::{ChecksumAlgorithm, ETag};
 use cairn_types::{UnixMillis, VersionId};
@@ -28,7 +29,7 @@ pub(super) const STORED_HEADERS: [HeaderName; 5] =
 
 /// The names of the three headers of a customer's key, in OCI and in S3.
 pub(super) struct KeyHeaders {
-    oci: [&'static str; 3],
+    pub(super) oci: [&'static str; 3],
     s3: [&'static str; 3],
 }
 
@@ -40,6 +41,14 @@ pub(super) const OWN_KEY: KeyHeaders = KeyHeaders {
         "x-amz-server-side-encryption-customer-key-md5",
     ],
 };
+
+const KMS_KEY: &str = "opc-sse-kms-key-id";
+
+/// The headers that [`with_encryption`] reads.
+pub(super) const ENCRYPTION: [&str; 4] = [OWN_KEY.oci[0], OWN_KEY.oci[1], OWN_KEY.oci[2], KMS_KEY];
+
+/// The headers about the checksum of a body, apart from `content-md5`.
+pub(super) const CHECKSUMS: [&str; 3] = ["opc-checksum-algorithm", "opc-content-crc32c", "opc-content-sha256"];
 
 pub(super) const SOURCE_KEY: KeyHeaders = KeyHeaders {
     oci: ["opc-source-sse-customer-algorithm", "opc-source-sse-customer-key", "opc-source-sse-customer-key-sha256"],
@@ -70,7 +79,7 @@ pub(super) fn with_customer_key(call: Call, request: &Request<'_>, names: &KeyHe
 /// Passes on the customer's key or the KMS key of a new object.
 pub(super) fn with_encryption(call: Call, request: &Request<'_>) -> Result<Call, Refusal> {
     let call = with_customer_key(call, request, &OWN_KEY)?;
-    let Some(key) = request.header("opc-sse-kms-key-id")? else { return Ok(call) };
+    let Some(key) = request.header(KMS_KEY)? else { return Ok(call) };
     Ok(call
         .header("x-amz-server-side-encryption", "aws:kms")
         .header("x-amz-server-side-encryption-aws-kms-key-id", key))
@@ -113,6 +122,16 @@ pub(super) fn with_content(call: Call, request: &Request<'_>) -> Result<Call, Re
     let call = with_optional(call.with_request_body(), "content-md5", request.header("content-md5")?);
     let call = with_optional(call, "x-amz-checksum-crc32c", request.header("opc-content-crc32c")?);
     Ok(with_optional(call, "x-amz-checksum-sha256", sha256))
+}
+
+/// Names OCI's headers in the error for a body that a default retention needs a digest of.
+pub(super) fn explain_missing_digest(mut error: S3Error) -> S3Error {
+    if error.message == RequestedLock::unproved_body().message {
+        error.message = "This bucket has a default retention, so an upload needs the header content-md5, \
+                         opc-content-crc32c or opc-content-sha256."
+            .into();
+    }
+    error
 }
 
 pub(super) fn metadata_of_headers(request: &Request<'_>) -> Result<UserMetadata, Refusal> {

@@ -46,7 +46,7 @@ pub(super) async fn uploads(request: &Request<'_>, bucket: &BucketName) -> Resul
 
 pub(super) async fn parts(request: &Request<'_>, object: Object<'_>) -> Result<Answer, Refusal> {
     request.takes_parameters(&["uploadId", "limit", "page"])?;
-    request.takes_headers(&["opc-sse-customer-"])?;
+    request.takes_headers(&OWN_KEY.oci)?;
     let after = request.page()?.map(|(number, _)| number);
     let listed = page_of_parts(request, Upload::of(request, object)?, after.as_deref(), request.limit()?).await?;
     let show = |part: &PartEntry| {

@@ -9,23 +9,27 @@ use crate::error::{conflict, not_found};
 use crate::request::Request;
 use crate::spelling::json_answer;
 
-fn prefix(request: &Request<'_>) -> String {
-    format!("ocid1.objectstorageworkrequest.oc1..{}", request.session.tenant.number)
-}
+const PREFIX: &str = "ocid1.objectstorageworkrequest.oc1..";
 
-/// Returns an id of the account's number, the time in 12 hexadecimal digits, and 16 random ones.
+/// The purpose of the key that is derived from the cluster key.
+const PURPOSE: &str = "oci work requests";
+
+/// Returns an id that holds the present time. It is sealed, so a made-up id cannot pass for a finished copy.
 pub(super) fn new_id(request: &Request<'_>) -> String {
-    format!("{}{:012x}{:016x}", prefix(request), request.now().0, request.model.context().entropy.u64())
+    let key = request.model.cluster_key().wrapping(PURPOSE);
+    let sealed = key.wrap(&[], request.model.context().entropy.bytes(), &request.now().0.to_be_bytes());
+    format!("{PREFIX}{}", hex::encode(sealed))
 }
 
 /// Returns when the copy was finished.
 fn parse(request: &Request<'_>, id: &str) -> Result<UnixMillis, Refusal> {
     request.takes_headers(&[])?;
-    // The id has the account of the bucket, and a caller of another account may have made the copy.
-    let digits = id.strip_prefix("ocid1.objectstorageworkrequest.oc1..").filter(|digits| digits.len() == 40);
-    let time = digits.and_then(|digits| u64::from_str_radix(digits.get(12..24)?, 16).ok());
-    let is_plausible = |time: &u64| *time <= request.now().0 + crate::limits::CLOCK_SKEW_MAX.as_secs() * 1_000;
-    time.filter(is_plausible).map(UnixMillis).ok_or_else(|| not_found("There is no such work request."))
+    let open = || {
+        let sealed = hex::decode(id.strip_prefix(PREFIX)?).ok()?;
+        let time = request.model.cluster_key().wrapping(PURPOSE).unwrap(&[], &sealed).ok()?;
+        Some(UnixMillis(u64::from_be_bytes(time.as_slice().try_into().ok()?)))
+    };
+    open().ok_or_else(|| not_found("There is no such work request."))
 }
 
 pub(super) fn get(request: &Request<'_>, id: &str) -> Result<Answer, Refusal> {
