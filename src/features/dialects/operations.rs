@@ -33,6 +33,8 @@ pub trait Operations: Sync {
 
     fn reserve_answer(&self, bytes: u64) -> Result<(), S3Error>;
 
+    fn name_in_log(&self, name: &'static str, value: String);
+
     fn parse(&self, head: &Parts) -> Result<Operation, S3Error>;
 
     /// Returns the [`S3Operation::Output`] of the operation.

@@ -84,6 +84,11 @@ impl Session<'_> {
         self.gateway.reserve_answer(bytes as u64)
     }
 
+    /// Adds a parameter to the URL in the request's line in the bucket's access log. The value must not be a secret.
+    pub fn name_in_log(&self, name: &'static str, value: String) {
+        self.gateway.name_in_log(name, value);
+    }
+
     /// Serves a call. Several calls may run at the same time.
     ///
     /// # Errors

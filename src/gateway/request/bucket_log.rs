@@ -12,7 +12,7 @@ use std::sync::Arc;
 use cairn_bucket_logs::{AccessRecord, HttpFields, OperationLabel};
 use cairn_http_server::entrance::Client;
 use cairn_model::buckets::Bucket;
-use cairn_s3::address::CopySource;
+use cairn_s3::address::{CopySource, encode_key};
 use cairn_s3::auth::AuthScheme;
 use cairn_s3::{RequestHead, S3Error, S3ErrorCode};
 use cairn_types::{ObjectKey, UnixMillis, VersionId};
@@ -93,6 +93,13 @@ impl LoggedHead {
     /// Takes over the facts that only an earlier call of the same request knows.
     pub(crate) fn after(self, call: &Self) -> Self {
         Self { time: call.time, scheme: call.scheme, version_id: call.version_id.clone(), ..self }
+    }
+
+    /// Replaces the query of the URL with one parameter.
+    pub(crate) fn show_parameter(&mut self, name: &'static str, value: &str) {
+        if let Ok(uri) = format!("{}?{name}={}", self.uri.path(), encode_key(value)).parse() {
+            self.uri = uri;
+        }
     }
 
     /// Returns a record with the fields that the head decides.

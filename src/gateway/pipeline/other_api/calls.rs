@@ -40,6 +40,7 @@ pub(super) struct Calls<'a> {
     /// Holds the memory of the client's document until the request ends.
     document: OnceLock<Document>,
     answer_room: Mutex<Option<AnswerRoom>>,
+    logged_parameter: OnceLock<(&'static str, String)>,
 }
 
 struct Begun {
@@ -58,6 +59,7 @@ impl<'a> Calls<'a> {
             begun: OnceLock::new(),
             document: OnceLock::new(),
             answer_room: Mutex::default(),
+            logged_parameter: OnceLock::new(),
         }
     }
 
@@ -66,7 +68,10 @@ impl<'a> Calls<'a> {
         // The line in the bucket's log is about the request, and not about its first call.
         if let Some(head) = Notes::of(self.arrival.parts).and_then(|notes| notes.bucket_log.lock().head.take()) {
             let Arrival { gateway, parts, client, request_id, .. } = self.arrival;
-            let head = LoggedHead::new(gateway, parts, client, request_id).after(&head);
+            let mut head = LoggedHead::new(gateway, parts, client, request_id).after(&head);
+            if let Some((name, value)) = self.logged_parameter.get() {
+                head.show_parameter(name, value);
+            }
             Notes::of(parts).expect("the notes were just used").bucket_log.lock().head = Some(Box::new(head));
         }
         (self.body.into_inner(), self.answer_room.into_inner())
@@ -210,6 +215,10 @@ impl Operations for Calls<'_> {
         let mut room = self.answer_room.lock();
         let room = room.get_or_insert_with(|| gateway.answers().room_for(recipient(caller_slot, client)));
         if room.try_grow_to(bytes) { Ok(()) } else { Err(S3ErrorCode::SlowDown.into()) }
+    }
+
+    fn name_in_log(&self, name: &'static str, value: String) {
+        self.logged_parameter.get_or_init(|| (name, value));
     }
 
     fn parse(&self, head: &Parts) -> Result<Operation, S3Error> {
