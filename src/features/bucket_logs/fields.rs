@@ -12,9 +12,12 @@ use crate::limits::FIELD_BYTES_MAX;
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// A query parameter holds a secret if its name has one of these parts.
-const SECRET_NAMES: [&str; 5] = ["signature", "token", "customer-key", "password", "authorization"];
+const SECRET_NAMES: [&str; 6] = ["signature", "token", "customer-key", "password", "authorization", "temp_url_sig"];
 /// Inside a key or a value, only the secrets of presigned URLs count, because `token=ETH/` is an ordinary folder.
-const PRESIGNED_NAME_ENDS: [&str; 4] = ["x-amz-signature", "x-oss-signature", "security-token", "-customer-key"];
+const PRESIGNED_NAME_ENDS: [&str; 5] =
+    ["x-amz-signature", "x-oss-signature", "security-token", "-customer-key", "temp_url_sig"];
+/// The length of the secret in a pre-authenticated request of OCI, `/p/SECRET/n/`.
+const LINK_SECRET_CHARS: usize = 43;
 
 /// A line that is being appended to a text. An empty or absent field becomes `-`.
 pub(crate) struct Line<'a>(&'a mut String);
@@ -107,22 +110,50 @@ impl<'a> Line<'a> {
 /// A parameter can stand anywhere, for example in an encoded URL inside another URL. Only a plain `&` ends a secret,
 /// because `%26` may be a part of it.
 pub(crate) fn masked(url: &[u8]) -> Option<Vec<u8>> {
+    let without_links = mask_links(url);
+    let url = without_links.as_deref().unwrap_or(url);
     let (path, query) = url.split_at(url.iter().position(|byte| *byte == b'?').unwrap_or(url.len()));
     match (mask(path, nested_secret_start), mask(query, parameter_secret_start)) {
-        (None, None) => None,
+        (None, None) => without_links,
         (new_path, new_query) => {
             Some([new_path.as_deref().unwrap_or(path), new_query.as_deref().unwrap_or(query)].concat())
         }
     }
 }
 
-/// Masks a key that holds a query, because a client has encoded the `?` of a presigned URL. Returns `None` for other
-/// keys.
+/// Masks a key that holds a query, because a client has encoded the `?` of a presigned URL. Also masks the path of
+/// a pre-authenticated request. Returns `None` for other keys.
 pub fn masked_key(key: &str) -> Option<String> {
-    if !key.contains(['?', '&', '%']) {
-        return None;
+    let mut shown = mask_links(key.as_bytes());
+    if key.contains(['?', '&', '%']) {
+        shown = mask(shown.as_deref().unwrap_or(key.as_bytes()), nested_secret_start).or(shown);
     }
-    mask(key.as_bytes(), nested_secret_start).map(|shown| String::from_utf8_lossy(&shown).into_owned())
+    shown.map(|shown| String::from_utf8_lossy(&shown).into_owned())
+}
+
+/// Masks the secret in each `p/SECRET/n/`, however often its slashes were encoded. The text can also begin with the
+/// secret, because S3's port takes `p` for a bucket.
+fn mask_links(text: &[u8]) -> Option<Vec<u8>> {
+    let last_start = text.len().checked_sub(LINK_SECRET_CHARS)?;
+    let after_p = (0..last_start).filter(|at| text[*at] == b'p');
+    let starts = after_p.filter_map(|at| Some(at + 1 + sign_length(&text[at + 1..], b'/')?));
+    let mut shown = Vec::new();
+    let mut copied = 0;
+    for start in [0].into_iter().chain(starts) {
+        if start >= copied && begins_with_link_secret(&text[start..]) {
+            shown.extend_from_slice(&text[copied..start]);
+            shown.extend_from_slice(b"XXXX");
+            copied = start + LINK_SECRET_CHARS;
+        }
+    }
+    (copied > 0).then(|| [&shown, &text[copied..]].concat())
+}
+
+fn begins_with_link_secret(text: &[u8]) -> bool {
+    let Some((secret, rest)) = text.split_at_checked(LINK_SECRET_CHARS) else { return false };
+    let after_n = sign_length(rest, b'/').and_then(|slash| rest[slash..].strip_prefix(b"n"));
+    after_n.is_some_and(|rest| sign_length(rest, b'/').is_some())
+        && secret.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
 }
 
 fn mask(text: &[u8], secret_start: fn(&[u8]) -> Option<usize>) -> Option<Vec<u8>> {
@@ -145,21 +176,23 @@ fn parameter_secret_start(parameter: &[u8]) -> Option<usize> {
 /// Returns the position of the first secret of a presigned URL, however often that URL was encoded.
 fn nested_secret_start(text: &[u8]) -> Option<usize> {
     (0..text.len()).find_map(|at| {
-        let value_start = at + equals_sign_length(&text[at..])?;
+        let value_start = at + sign_length(&text[at..], b'=')?;
         let follows = |name: &str| text[at.saturating_sub(name.len())..at].eq_ignore_ascii_case(name.as_bytes());
         (text[..at].ends_with(b"Signature") || PRESIGNED_NAME_ENDS.into_iter().any(follows)).then_some(value_start)
     })
 }
 
-/// Returns the length of a leading `=`, `%3D`, `%253D` and so on, or of its escape in JSON.
-fn equals_sign_length(text: &[u8]) -> Option<usize> {
+/// Returns the length of a leading `sign`. For `=`, that can also be `%3D`, `%253D` and so on, or its escape in JSON.
+fn sign_length(text: &[u8], sign: u8) -> Option<usize> {
     let digits_start = match text {
-        [b'=', ..] => return Some(1),
+        [first, ..] if *first == sign => return Some(1),
         [b'%', rest @ ..] => 1 + 2 * rest.chunks(2).take_while(|pair| matches!(pair, [b'2', b'5'])).count(),
         [b'\\', b'u', b'0', b'0', ..] => 4,
         _ => return None,
     };
-    matches!(text[digits_start..], [b'3', b'D' | b'd', ..]).then_some(digits_start + 2)
+    let digits = text.get(digits_start..digits_start + 2)?;
+    let digit = |at: usize| char::from(digits[at]).to_digit(16);
+    (digit(0)? * 16 + digit(1)? == u32::from(sign)).then_some(digits_start + 2)
 }
 
 fn is_secret(name: &[u8]) -> bool {
@@ -195,12 +228,23 @@ mod tests {
             "/k?a=1%26Signature=",
             "/k%3Fx-oss-signature%3D",
             "/k%3Fsecurity-token%3D",
+            "/k?temp_url_sig=",
             r"/k?a=1\u0026Signature=",
             r"/k?a\u003d1\u0026Signature\u003d",
         ] {
             assert_eq!(masked_key(&format!("{start}s/%26s&b=2")), Some(format!("{start}XXXX&b=2")));
             assert_eq!(masked(format!("{start}s/%26s&b=2").as_bytes()), Some(format!("{start}XXXX&b=2").into()));
         }
+    }
+
+    #[test]
+    fn the_secret_of_a_link_is_masked_in_urls_and_keys() {
+        for shown in ["https://h/p/XXXX/n/a?next=%2Fp%252fXXXX%2Fn%2Fa", "p/XXXX/n/a", "XXXX/n/a"] {
+            let sent = shown.replace("XXXX", &format!("{}-_p", "s".repeat(40)));
+            assert_eq!(masked(sent.as_bytes()), Some(shown.into()));
+            assert_eq!(masked_key(&sent).as_deref(), Some(shown));
+        }
+        assert_eq!(masked_key(&format!("a/p/{}/n/b", "s".repeat(44))), None);
     }
 
     #[test]
