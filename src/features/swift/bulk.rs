@@ -1,8 +1,10 @@
 //! `?bulk-delete`, and the report that it shares with the delete of a large object.
 
+use std::collections::VecDeque;
+
 use cairn_dialects::{Answer, Refusal, Sender, Session};
-use cairn_s3::S3ErrorCode;
 use cairn_s3::address::encode_key;
+use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BUCKET_NAME_BYTES_MAX, KEY_BYTES_MAX};
 use futures::{StreamExt, stream};
 use http::{Method, StatusCode};
@@ -37,10 +39,10 @@ pub(crate) async fn delete(request: &Request<'_>) -> Result<Answer, Refusal> {
         .collect();
     let mut report = Report::default();
     if lines.is_empty() {
-        report.failure = Some((StatusCode::BAD_REQUEST, "Invalid bulk delete.".to_owned()));
+        report.give_up(StatusCode::BAD_REQUEST, "Invalid bulk delete.".to_owned());
     } else if lines.len() > BULK_DELETES_MAX {
         let message = format!("Maximum Bulk Deletes: {BULK_DELETES_MAX} per request");
-        report.failure = Some((StatusCode::PAYLOAD_TOO_LARGE, message));
+        report.give_up(StatusCode::PAYLOAD_TOO_LARGE, message);
     } else {
         delete_lines(session, &lines, &mut report).await;
     }
@@ -58,12 +60,16 @@ async fn delete_lines(session: &Session<'_>, lines: &[&[u8]], report: &mut Repor
             Err(refusal) => report.note(shown(line), Err(refusal)),
         }
     }
-    report.delete_objects(session, objects).await;
+    report.delete_all(objects.iter().map(|(line, path)| (line.clone(), delete_object(session, path))).collect()).await;
     for (line, name) in containers {
         if report.failure.is_none() {
             report.note(line, container::delete(session, &name).await.map_err(Refusal::from));
         }
     }
+}
+
+async fn delete_object(session: &Session<'_>, path: &ObjectPath) -> Result<(), S3Error> {
+    Box::pin(object::delete(session, path, None)).await.map(drop)
 }
 
 fn resource_of(line: &[u8]) -> Result<Resource, Refusal> {
@@ -89,18 +95,20 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Deletes objects, each of which comes with its name for the report.
-    pub(crate) async fn delete_objects(&mut self, session: &Session<'_>, objects: Vec<(String, ObjectPath)>) {
-        for batch in objects.chunks(BULK_FAILURES_MAX) {
-            if self.failure.is_some() {
-                return;
-            }
-            let deletes: Vec<_> = batch.iter().map(|(_, path)| object::delete(session, path, None)).collect();
-            let outcomes: Vec<_> = stream::iter(deletes).buffered(DELETES_AT_ONCE).collect().await;
-            for ((name, _), outcome) in batch.iter().zip(outcomes) {
-                self.note(name.clone(), outcome.map(drop).map_err(Refusal::from));
+    /// Runs deletes, each of which comes with its name for the report.
+    pub(crate) async fn delete_all(&mut self, deletes: Vec<(String, impl Future<Output = Result<(), S3Error>>)>) {
+        let (mut names, mut deletes): (VecDeque<_>, Vec<_>) = deletes.into_iter().unzip();
+        while !deletes.is_empty() && self.failure.is_none() {
+            let batch: Vec<_> = deletes.drain(..deletes.len().min(BULK_FAILURES_MAX)).collect();
+            let outcomes: Vec<_> = stream::iter(batch).buffered(DELETES_AT_ONCE).collect().await;
+            for (name, outcome) in names.drain(..outcomes.len()).zip(outcomes) {
+                self.note(name, outcome.map_err(Refusal::from));
             }
         }
+    }
+
+    pub(crate) fn give_up(&mut self, status: StatusCode, reason: String) {
+        self.failure = Some((status, reason));
     }
 
     pub(crate) fn note(&mut self, name: String, outcome: Result<(), Refusal>) {
@@ -108,7 +116,7 @@ impl Report {
             Ok(()) => self.deleted += 1,
             Err(StatusCode::NOT_FOUND) => self.not_found += 1,
             Err(_) if self.errors.len() == BULK_FAILURES_MAX => {
-                self.failure = Some((StatusCode::BAD_REQUEST, "Max delete failures exceeded".to_owned()));
+                self.give_up(StatusCode::BAD_REQUEST, "Max delete failures exceeded".to_owned());
             }
             Err(status) => self.errors.push((name, status)),
         }

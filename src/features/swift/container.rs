@@ -1,11 +1,12 @@
 //! Requests to `/v1/ACCOUNT/CONTAINER`.
 
 use cairn_dialects::{Answer, Call, Refusal, Sender, Session};
+use cairn_policy::Action;
 use cairn_s3::configuration::VersioningStatus;
 use cairn_s3::header::format_http_date;
 use cairn_s3::operation::{
-    CreateBucket, DeleteBucket, DescribeBucket, DescribeBucketOutput, Metadata, NewCompartment, PutBucketConfiguration,
-    UpdateBucket,
+    CreateBucket, DeleteBucket, DescribeBucket, DescribeBucketOutput, Metadata, NewCompartment, PublicAccess,
+    PutBucketConfiguration, UpdateBucket,
 };
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketName, UnixMillis};
@@ -130,16 +131,37 @@ impl Update {
         !self.has_settings() && self.has_versions.is_none()
     }
 
-    async fn apply(self, session: &Session<'_>) -> Result<(), S3Error> {
-        if let Some(has_versions) = self.has_versions {
-            let status = if has_versions { "Enabled" } else { "Suspended" };
-            let document = format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
-            let call = Call::on_bucket(Method::PUT, &self.settings.bucket).parameter("versioning", "");
-            session.run::<PutBucketConfiguration>(call.with_document(document)).await?;
+    /// Turns versioning on first, and off last. So a request that fails halfway has not made the bucket less safe.
+    async fn apply(mut self, session: &Session<'_>) -> Result<(), S3Error> {
+        let bucket = self.settings.bucket.clone();
+        if self.settings.public_access == Some(PublicAccess::Private) && !is_public(session, &bucket).await? {
+            // These rules guard the bucket's presigned URLs, and Swift does not show them.
+            self.settings.referers = None;
+        }
+        let has_versions = self.has_versions;
+        match has_versions {
+            Some(true) => set_versioning(session, &bucket, "Enabled").await?,
+            Some(false) => drop(session.authorise(&bucket, Action::PutBucketVersioning).await?),
+            None => {}
         }
         if self.has_settings() {
             session.run_unrouted(self.settings).await?;
         }
-        Ok(())
+        if has_versions == Some(false) { set_versioning(session, &bucket, "Suspended").await } else { Ok(()) }
     }
+}
+
+/// Returns `false` also if the caller may not know.
+async fn is_public(session: &Session<'_>, bucket: &BucketName) -> Result<bool, S3Error> {
+    match session.run_unrouted(DescribeBucket { bucket: bucket.clone() }).await {
+        Ok(found) => Ok(found.public_access.is_some_and(|access| access != PublicAccess::Private)),
+        Err(error) if error.code == S3ErrorCode::AccessDenied => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+async fn set_versioning(session: &Session<'_>, bucket: &BucketName, status: &str) -> Result<(), S3Error> {
+    let document = format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
+    let call = Call::on_bucket(Method::PUT, bucket).parameter("versioning", "").with_document(document);
+    session.run::<PutBucketConfiguration>(call).await.map(drop)
 }

@@ -21,5 +21,14 @@ pub const DELETES_AT_ONCE: usize = 16;
 /// Objects that the delete of one static large object may name, with those of nested manifests.
 pub const DELETED_SEGMENTS_MAX: usize = 10_000;
 
+/// Other versions of a key that the delete of a static large object reads, to keep the segments that they share.
+pub const COMPARED_VERSIONS_MAX: usize = 100;
+
+/// Entries of one manifest, with those that hold data. No read could use more.
+pub const MANIFEST_ENTRIES_MAX: usize = 20_000;
+
+/// Common prefixes without an object of their own that a listing with `path` may pass. Each costs a lookup.
+pub const PASSED_FOLDERS_MAX: usize = 1_000;
+
 /// Parameters in one query. Swift has fewer than 20.
 pub const QUERY_PARAMETERS_MAX: usize = 64;

@@ -140,6 +140,7 @@ pub(crate) fn subject(head: &Parts) -> Subject {
     if let Ok(Some(copy)) = CopyEnds::of(head, &target) {
         return on_object("CopyObject", copy.destination);
     }
+    let has = |name| head.headers.contains_key(name);
     let operation = match (&target.resource, head.method.as_str()) {
         (_, "OPTIONS") => return Subject::of_service("SwiftInfo"),
         (Resource::Account, "GET") => "ListBuckets",
@@ -148,6 +149,8 @@ pub(crate) fn subject(head: &Parts) -> Subject {
         (Resource::Container(_), "GET") => "ListObjectsV2",
         (Resource::Container(_), "HEAD") => "HeadBucket",
         (Resource::Container(_), "PUT") => "CreateBucket",
+        (Resource::Container(_), "POST") if has("x-container-read") || has("x-remove-container-read") => "PutBucketAcl",
+        (Resource::Container(_), "POST") if has("x-versions-enabled") => "PutBucketVersioning",
         (Resource::Container(_), "POST") => "UpdateBucket",
         (Resource::Container(_), "DELETE") => "DeleteBucket",
         (Resource::Object(_), "GET") => "GetObject",

@@ -196,9 +196,12 @@ def test_referers_are_admitted_and_refused(swift, container):
     swift.post(container, {"X-Container-Read": ".r:"}).expect(400)
 
 
-def test_a_temporary_url_needs_no_referer(swift, visitor, container):
+def test_referer_rules_hold_for_a_temporary_url(swift, visitor, container):
+    """Swift exempts such a URL. Here the hosts are the bucket's referer rules, which guard every kind of link."""
     swift.post(container, {"X-Container-Read": ".r:a.test"}).expect(204)
-    visitor.get(f"{container}/file", **swift.temporary(KEY, "GET", f"{container}/file")).expect(200)
+    signed = swift.temporary(KEY, "GET", f"{container}/file")
+    visitor.get(f"{container}/file", {"Referer": "http://a.test/"}, **signed).expect(200)
+    assert b"referer" in visitor.get(f"{container}/file", **signed).expect(401).body.lower()
 
 
 def test_public_access_blocks_hold(tenant, swift, container):

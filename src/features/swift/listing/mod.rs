@@ -82,7 +82,7 @@ pub(crate) async fn answer(request: &Request<'_>, listed: Listed<'_>) -> Result<
         return Err(Refusal::not_implemented("A listing of versions with reverse or path"));
     }
     let start = Position { name: selection.after.clone(), version: version_marker };
-    let pages = Pages { session: &request.session, listed, selection: &selection, format };
+    let pages = Pages { session: &request.session, listed, selection: &selection, format, passed_folders: 0.into() };
     let entries = collect(&pages, start).await?;
     if entries.is_empty() && format == Format::Plain {
         return Ok(without_entries(format));

@@ -1,5 +1,7 @@
 //! Reads one page of a listing from the gateway.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use cairn_dialects::{Call, Session};
 use cairn_s3::limits::LIST_ENTRIES_MAX;
 use cairn_s3::operation::{
@@ -14,12 +16,15 @@ use http::Method;
 use super::entry::Entry;
 use super::{Listed, Selection};
 use crate::format::Format;
+use crate::limits::PASSED_FOLDERS_MAX;
 
 pub(super) struct Pages<'a> {
     pub(super) session: &'a Session<'a>,
     pub(super) listed: Listed<'a>,
     pub(super) selection: &'a Selection,
     pub(super) format: Format,
+    /// The folders without an object that a listing by `path` has passed.
+    pub(super) passed_folders: AtomicUsize,
 }
 
 /// A page begins after this entry.
@@ -101,6 +106,9 @@ impl Pages<'_> {
                 ListEntry::Object(object) if self.selection.is_folder && object.key == self.selection.prefix => {}
                 ListEntry::Object(object) => entries.push(Entry::Object(object)),
                 ListEntry::CommonPrefix(prefix) if !self.selection.is_folder => entries.push(Entry::Prefix(prefix)),
+                ListEntry::CommonPrefix(prefix) if self.selection.has_ended_at(&prefix) => {
+                    return Ok(Page { entries, next: None });
+                }
                 ListEntry::CommonPrefix(prefix) if prefix > from.name => {
                     entries.extend(self.folder_object(bucket, &prefix).await?);
                 }
@@ -113,10 +121,14 @@ impl Pages<'_> {
     /// Finds the object that stands for a folder, such as `photos/`. A listing by `path` shows only such folders.
     async fn folder_object(&self, bucket: &BucketName, name: &str) -> Result<Option<Entry>, S3Error> {
         let output = self.list_objects(objects_call(bucket, "1").parameter("prefix", name)).await?;
-        Ok(output.entries.into_iter().find_map(|entry| match entry {
-            ListEntry::Object(object) if object.key == name => Some(Entry::Object(object)),
-            ListEntry::Object(_) | ListEntry::CommonPrefix(_) => None,
-        }))
+        match output.entries.into_iter().next() {
+            Some(ListEntry::Object(object)) if object.key == name => Ok(Some(Entry::Object(object))),
+            _ if self.passed_folders.fetch_add(1, Ordering::Relaxed) < PASSED_FOLDERS_MAX => Ok(None),
+            _ => {
+                let message = format!("A listing by path passes {PASSED_FOLDERS_MAX} folders at most. Use delimiter.");
+                Err(S3Error::with_message(S3ErrorCode::InvalidRequest, message))
+            }
+        }
     }
 
     async fn list_objects(&self, call: Call) -> Result<ListObjectsV2Output, S3Error> {

@@ -100,7 +100,11 @@ async fn copy_bytes(request: &Request<'_>, owner: &Tenant, ends: &CopyEnds) -> R
     }
     let kept = if request.is_header_true("x-fresh-metadata")? { Kept::OnlyType } else { Kept::AllMetadata };
     let is_of_other_account = request.session.sender.identity().is_some_and(|own| own.account_id() != owner.number);
-    let output = run(request, call, kept).await;
+    // Users copy a large object onto itself to join its segments, and then delete these.
+    let is_joined = ends.source == ends.destination
+        && *owner == *request.session.tenant
+        && Reading::of(request, &ends.source).head(&request.session).await?.facts.large.is_some();
+    let output = run(request, call, kept, if is_joined { SelfCopy::Rewrites } else { SelfCopy::Updates }).await;
     let output = if is_of_other_account { output.map_err(for_other_account)? } else { output? };
     let mut answer = Answer::empty(StatusCode::CREATED);
     answer.set("etag", shown_etag(&output.etag)).set("last-modified", format_http_date(output.last_modified));
@@ -118,7 +122,7 @@ pub(super) async fn update(request: &Request<'_>, path: &ObjectPath) -> Result<A
         }
     }
     let call = copy_call(request, path)?.copy_of(&request.session.tenant, &path.container, &path.key, None);
-    let output = run(request, call, Kept::OnlyType).await?;
+    let output = run(request, call, Kept::OnlyType, SelfCopy::Updates).await?;
     let mut answer = Answer::empty(StatusCode::ACCEPTED);
     show_version(&mut answer, output.version_id.as_ref());
     Ok(answer)
@@ -139,7 +143,12 @@ fn copy_call(request: &Request<'_>, destination: &ObjectPath) -> Result<Call, Re
     Ok(if is_guessed { call.header("content-type", guessed_type(&destination.key)) } else { call })
 }
 
-async fn run(request: &Request<'_>, call: Call, kept: Kept) -> Result<CopyObjectOutput, Refusal> {
+async fn run(
+    request: &Request<'_>,
+    call: Call,
+    kept: Kept,
+    onto_itself: SelfCopy,
+) -> Result<CopyObjectOutput, Refusal> {
     let sent = metadata::of_object(request.headers())?;
     let copied = request.session.run_with(call, |copy: &mut CopyObject| {
         let CopyMetadata::Replace { headers, .. } = copy.metadata.clone() else {
@@ -150,7 +159,7 @@ async fn run(request: &Request<'_>, call: Call, kept: Kept) -> Result<CopyObject
             Kept::OnlyType => CopyMetadata::Replace { headers, user_metadata: without_empty(sent) },
         };
         copy.keeps_type = true;
-        copy.onto_itself = SelfCopy::Updates;
+        copy.onto_itself = onto_itself;
         copy.source_conditions.ignores_part_count = true;
     });
     Ok(copied.await?.output)

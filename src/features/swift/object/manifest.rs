@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use cairn_dialects::{Answer, Refusal, Session};
+use cairn_dialects::{Answer, Refusal, Sender, Session};
 use cairn_http_server::http1::ResponseBody;
+use cairn_policy::Action;
 use cairn_s3::checksum::Md5Digest;
 use cairn_s3::header::{UserMetadata, format_http_date};
 use cairn_s3::large_object::{LargeObject, NewManifest, NewSegment, Segment, parse_stored};
-use cairn_s3::limits::{MANIFEST_BYTES_MAX, METADATA_TOTAL_BYTES_MAX, STATIC_SEGMENTS_MAX};
+use cairn_s3::limits::{MANIFEST_BYTES_MAX, METADATA_TOTAL_BYTES_MAX};
 use cairn_s3::operation::PutObject;
 use cairn_s3::range::RequestRange;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -18,36 +19,18 @@ use cairn_types::s3::ETag;
 use http::StatusCode;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING};
 use http_body_util::BodyExt;
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::copy::{CopyEnds, without_empty};
 use super::read::{Found, Reading};
+use super::sent_manifest::parse_sent;
 use super::write::{created, new_object_call, store};
 use super::{STORED_HEADERS, shown_etag};
 use crate::errors::{message_of, status_line, status_of};
 use crate::format::{self, Format};
 use crate::request::Request;
-use crate::route::{ObjectPath, Resource};
+use crate::route::ObjectPath;
 use crate::{bulk, metadata};
-
-/// One entry of the list that a client sends.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct SentSegment {
-    path: Option<String>,
-    etag: Option<String>,
-    size_bytes: Option<SentSize>,
-    range: Option<String>,
-    data: Option<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum SentSize {
-    Number(u64),
-    Text(String),
-}
 
 pub(super) async fn put(request: &Request<'_>, path: &ObjectPath) -> Result<Answer, Refusal> {
     let headers = request.headers();
@@ -58,6 +41,10 @@ pub(super) async fn put(request: &Request<'_>, path: &ObjectPath) -> Result<Answ
         return Err(Refusal::bad_request("An object cannot be both a static and a dynamic large object."));
     }
     let call = new_object_call(request, path)?;
+    // A stranger's document is read only if the bucket takes the stranger's uploads.
+    if matches!(request.session.sender, Sender::Anonymous) {
+        request.session.authorise_object(&path.container, &path.key, Action::PutObject).await?;
+    }
     let segments = parse_sent(&request.session.read_document(MANIFEST_BYTES_MAX).await?)?;
     let manifest = NewManifest::Static { segments, etag: request.header("etag")?.and_then(ETag::parse) };
     let stored = store(request, call, Some(manifest)).await;
@@ -91,56 +78,6 @@ pub(super) async fn put(request: &Request<'_>, path: &ObjectPath) -> Result<Answ
         format.content_type(),
         bulk::document(format, "upload", &fields, &errors),
     ))
-}
-
-fn parse_sent(document: &[u8]) -> Result<Vec<NewSegment>, Refusal> {
-    let sent: Vec<SentSegment> = serde_json::from_slice(document)
-        .map_err(|error| Refusal::bad_request(format!("The manifest must be a JSON list of segments: {error}")))?;
-    match sent.iter().filter(|segment| segment.path.is_some()).count() {
-        0 => return Err(Refusal::bad_request("The manifest must name at least one object.")),
-        1..=STATIC_SEGMENTS_MAX => {}
-        _ => {
-            let message = format!("Number of object-backed segments must be <= {STATIC_SEGMENTS_MAX}");
-            return Err(S3Error::with_message(S3ErrorCode::MaxMessageLengthExceeded, message).into());
-        }
-    }
-    let checked = |(index, segment): (usize, SentSegment)| {
-        segment.checked().map_err(|fault| Refusal::bad_request(format!("Index {index}: {fault}")))
-    };
-    sent.into_iter().enumerate().map(checked).collect()
-}
-
-impl SentSegment {
-    fn checked(self) -> Result<NewSegment, &'static str> {
-        let path = match self {
-            Self { path: Some(ref path), data: None, .. } => path,
-            Self { data: Some(data), path: None, etag: None, size_bytes: None, range: None } => {
-                let bytes = BASE64_STANDARD.decode(data).ok().filter(|bytes| !bytes.is_empty());
-                return bytes
-                    .map(|bytes| NewSegment::Data(bytes.into()))
-                    .ok_or("data must be base64 of at least 1 byte");
-            }
-            _ => return Err("a segment has either path or data, and data stands alone"),
-        };
-        let Ok(Resource::Object(ObjectPath { container, key })) = Resource::parse(path.trim_start_matches('/')) else {
-            return Err("path does not refer to an object. Path must be of the form /container/object.");
-        };
-        let size = self.size_bytes.map(|size| match size {
-            SentSize::Number(number) => Ok(number),
-            SentSize::Text(text) => text.parse().map_err(|_| "invalid size_bytes"),
-        });
-        let range = self.range.filter(|range| !range.is_empty()).map(|range| {
-            RequestRange::parse(&format!("bytes={range}")).filter(|_| !range.contains(',')).ok_or("invalid range")
-        });
-        let etag = self.etag.map(|etag| ETag::parse(&etag).ok_or("invalid etag"));
-        Ok(NewSegment::Object {
-            bucket: container,
-            key,
-            etag: etag.transpose()?,
-            size: size.transpose()?,
-            range: range.transpose()?,
-        })
-    }
 }
 
 /// Answers a GET or HEAD with `?multipart-manifest=get`.
@@ -271,45 +208,4 @@ fn merged(kept: UserMetadata, sent: UserMetadata) -> Result<UserMetadata, S3Erro
     let all = without_empty(UserMetadata::from_pairs(all.into_iter().collect()));
     let bytes: usize = all.pairs().iter().map(|(name, value)| name.len() + value.len()).sum();
     if bytes > METADATA_TOTAL_BYTES_MAX { Err(S3ErrorCode::MetadataTooLarge.into()) } else { Ok(all) }
-}
-
-#[cfg(test)]
-mod tests {
-    use cairn_s3::large_object::NewSegment;
-    use cairn_s3::range::RequestRange;
-
-    use super::parse_sent;
-    use crate::errors::status_of;
-
-    #[test]
-    fn a_segment_needs_only_its_path() {
-        let sent =
-            br#"[{"path": "/c/a", "etag": null}, {"data": "YQ=="}, {"path": "c/b", "size_bytes": "3", "range": "-2"}]"#;
-        let segments = parse_sent(sent).expect("valid");
-        assert!(matches!(segments[0], NewSegment::Object { etag: None, size: None, range: None, .. }));
-        assert_eq!(segments[1], NewSegment::Data("a".into()));
-        assert!(matches!(segments[2], NewSegment::Object { size: Some(3), range: Some(RequestRange::Last(2)), .. }));
-    }
-
-    #[test]
-    fn a_malformed_manifest_is_refused() {
-        let deep = "[".repeat(100_000);
-        let malformed = [
-            "",
-            "{}",
-            "[]",
-            &deep,
-            r#"[{"data": "YQ=="}]"#,
-            r#"[{"path": "/c"}]"#,
-            r#"[{"path": "/c/a", "egg": 1}]"#,
-            r#"[{"path": "/c/a", "data": "YQ=="}]"#,
-            r#"[{"path": "/c/a", "range": "0-1,3-4"}]"#,
-            r#"[{"path": "/c/a", "size_bytes": -1}]"#,
-        ];
-        for sent in malformed {
-            assert_eq!(status_of(&parse_sent(sent.as_bytes()).expect_err("malformed")), 400, "{sent:.50}");
-        }
-        let many = format!("[{}]", [r#"{"path": "/c/a"}"#; 1_001].join(","));
-        assert_eq!(status_of(&parse_sent(many.as_bytes()).expect_err("too many")), 413);
-    }
 }

@@ -2,9 +2,11 @@
 
 mod copy;
 mod delete;
+mod delete_segments;
 mod manifest;
 mod part;
 mod read;
+mod sent_manifest;
 mod write;
 
 use cairn_dialects::{Answer, Refusal};
@@ -34,7 +36,7 @@ pub(crate) async fn serve(request: &Request<'_>, path: &ObjectPath) -> Result<An
         Method::PUT if manifest == Some("put") => Box::pin(manifest::put(request, path)).await,
         Method::PUT => write::put(request, path).await,
         Method::POST => Box::pin(copy::update(request, path)).await,
-        Method::DELETE if manifest == Some("delete") => Box::pin(delete::with_segments(request, path)).await,
+        Method::DELETE if manifest == Some("delete") => Box::pin(delete_segments::answer(request, path)).await,
         Method::DELETE => Box::pin(delete::answer(request, path)).await,
         _ => Err(method_not_allowed(request.method(), "GET, HEAD, PUT, POST, COPY, DELETE, OPTIONS")),
     }
