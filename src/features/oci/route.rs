@@ -53,6 +53,7 @@ pub(crate) enum OnBucket<'a> {
     GetLifecycle,
     PutLifecycle,
     DeleteLifecycle,
+    ListReplicationPolicies,
     CreateLink,
     ListLinks,
     GetLink(&'a str),
@@ -163,6 +164,7 @@ fn on_group(method: &str, group: &str) -> Result<OnBucket<'static>, Refusal> {
         ("GET", "l") => OnBucket::GetLifecycle,
         ("PUT", "l") => OnBucket::PutLifecycle,
         ("DELETE", "l") => OnBucket::DeleteLifecycle,
+        ("GET", "replicationPolicies") => OnBucket::ListReplicationPolicies,
         ("GET", "p") => OnBucket::ListLinks,
         ("POST", "p") => OnBucket::CreateLink,
         (_, "" | "o" | "objectversions" | "u" | "l" | "p") => return Err(wrong_method()),
@@ -286,7 +288,7 @@ impl OnAccount<'_> {
 impl OnBucket<'_> {
     fn name(self) -> &'static str {
         match self {
-            Self::Get => "HeadBucket",
+            Self::Get | Self::ListReplicationPolicies => "HeadBucket",
             Self::Update => "UpdateBucket",
             Self::Delete => "DeleteBucket",
             Self::ListObjects => "ListObjectsV2",

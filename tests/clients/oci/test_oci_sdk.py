@@ -372,7 +372,7 @@ def test_a_preauthenticated_request_is_made_listed_and_deleted(client, models, a
 
 
 def test_the_features_that_are_left_out_say_so(client, models, at):
-    for operation in (client.list_retention_rules, client.list_replication_policies, client.reencrypt_bucket):
+    for operation in (client.list_retention_rules, client.list_replication_sources, client.reencrypt_bucket):
         with refused(501, "NotImplemented"):
             operation(*at)
     for field in ({"auto_tiering": "InfrequentAccess"}, {"defined_tags": {"a": {"b": "c"}}}, {"name": "another"}):

@@ -265,6 +265,14 @@ pub(super) async fn delete(request: &Request<'_>, name: &BucketName) -> Result<A
     Ok(Answer::empty(StatusCode::NO_CONTENT))
 }
 
+/// Answers with an empty list, because no such policy can be made. `oci os bucket delete --empty` asks for it.
+pub(super) async fn replication_policies(request: &Request<'_>, name: &BucketName) -> Result<Answer, Refusal> {
+    request.takes_parameters(&["limit", "page"])?;
+    request.takes_headers(&[])?;
+    describe(request, name).await?;
+    Ok(json_answer(&json!([])))
+}
+
 /// Serves GET and HEAD.
 pub(super) async fn get(request: &Request<'_>, name: &BucketName) -> Result<Answer, Refusal> {
     request.takes_parameters(&["fields"])?;

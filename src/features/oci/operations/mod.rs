@@ -76,6 +76,7 @@ fn on_bucket<'a>(request: &'a Request<'_>, name: &'a BucketName, operation: OnBu
         OnBucket::GetLifecycle => Box::pin(lifecycle::get(request, name)),
         OnBucket::PutLifecycle => Box::pin(lifecycle::put(request, name)),
         OnBucket::DeleteLifecycle => Box::pin(lifecycle::delete(request, name)),
+        OnBucket::ListReplicationPolicies => Box::pin(bucket::replication_policies(request, name)),
         OnBucket::CreateLink => Box::pin(links::create(request, name)),
         OnBucket::ListLinks => Box::pin(links::list(request, name)),
         OnBucket::GetLink(id) => Box::pin(links::get(request, name, id)),
