@@ -106,6 +106,8 @@ pub const ANSWER_BYTES_UNCOUNTED: usize = 64 * KIB as usize;
 /// Size of the pieces in which a larger answer is sent. hyper queues up to 16 pieces, which the memory of the connection
 /// covers.
 pub const ANSWER_PIECE_BYTES: usize = 8 * KIB as usize;
+/// Pairs of ranges in one GET that may share bytes, as in Swift. More would multiply the size of the answer.
+pub const RANGE_OVERLAPS_MAX: usize = 2;
 /// An answer can lose its memory to another request if its client has read nothing for this long.
 pub const ANSWER_STALL_MAX: Duration = Duration::from_secs(2);
 /// An answer can lose its memory to another request after this time, even if its client still reads. Enough for a usual

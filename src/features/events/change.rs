@@ -44,6 +44,7 @@ pub(crate) fn row_of(key: &ObjectKey, version: &VersionRow) -> FeedRow {
         reserved_id: version.reserved_id,
         foreign_id: version.foreign_id.clone(),
         size: version.facts.size,
+        joined_size: version.large().map(|_| version.shown_size()),
         etag: version.facts.etag.clone(),
         ..FeedRow::default()
     }

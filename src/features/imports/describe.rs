@@ -86,8 +86,11 @@ impl Importer {
             return Err(ImportError::SetAside(reason));
         }
         let settings = &self.bucket().settings;
+        let provenance = self.provenance_of(entry, head);
+        let large = provenance.as_ref().and_then(|original| original.large.clone());
+        // A backup can lock its copy of a manifest. Here that lock would not protect the segments.
         let lock = Some(self.lock_to_copy(entry, self.lock_of(entry, head).await?))
-            .filter(|lock| *lock != ObjectLock::default());
+            .filter(|lock| *lock != ObjectLock::default() && large.is_none());
         if lock.is_some() && !settings.object_lock {
             return Err(ArrivalError::ObjectLockOff.into());
         }
@@ -97,9 +100,7 @@ impl Importer {
             None if head.class.is_empty() => &entry.class,
             None => &head.class,
         };
-        let provenance = self.provenance_of(entry, head);
         let link = provenance.as_ref().filter(|original| head.size == Some(0) && original.large.is_none());
-        let large = provenance.as_ref().and_then(|original| original.large.clone());
         if large.is_some() && !self.has_reached(LARGE_OBJECTS_FORMAT).await? {
             return Err(ImportError::SetAside("it is a large object, which needs a finished upgrade".to_owned()));
         }

@@ -124,7 +124,7 @@ impl<'a> Row<'a> {
                 text(shown_replication(self.bucket.routes(), key, row, deliveries).status?.as_str())
             }
             _ if row.is_marker() => None,
-            OptionalField::Size => Some(Cell::Number(row.facts.size)),
+            OptionalField::Size => Some(Cell::Number(row.shown_size())),
             OptionalField::ETag => text(&row.facts.etag.text),
             OptionalField::StorageClass => text(row.meta.class.as_str()),
             OptionalField::IsMultipartUploaded => Some(Cell::Flag(row.body.parts().is_some())),

@@ -15,7 +15,7 @@ impl<'a> Row<'a> {
             && if row.is_marker() {
                 filter.takes_markers()
             } else {
-                filter.takes_object(row.facts.size, row.meta.class)
+                filter.takes_object(row.shown_size(), row.meta.class)
             }
     }
 
@@ -24,7 +24,7 @@ impl<'a> Row<'a> {
         match field {
             OssField::LastModifiedDate => Some(Cell::Time(row.last_modified())),
             _ if row.is_marker() => None,
-            OssField::Size => Some(Cell::Number(row.facts.size)),
+            OssField::Size => Some(Cell::Number(row.shown_size())),
             OssField::ETag => text(row.facts.etag.text.to_ascii_uppercase()),
             OssField::StorageClass => text(oss_class_name(row.meta.class)),
             OssField::IsMultipartUploaded => Some(Cell::Flag(row.body.parts().is_some())),

@@ -299,7 +299,7 @@ impl LifecyclePreview {
             }
         }
         for ((version, verdict), mut loss) in page.entries.iter().zip(verdicts).zip(losses) {
-            let (key, size) = (&version.key, version.row.facts.size);
+            let (key, size) = (&version.key, version.row.shown_size());
             if let Some(step) = verdict.held {
                 self.count(step, "held".to_owned(), key, size);
             }

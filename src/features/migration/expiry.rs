@@ -9,7 +9,9 @@ use cairn_catalog::query::WalkedVersion;
 use cairn_catalog::rows::VersionRow;
 use cairn_model::Model;
 use cairn_model::buckets::subject_of;
-use cairn_s3::lifecycle::{Action, Content, Day, Lifecycle, LifecycleConfiguration, Standing, Step, Subject, Terms};
+use cairn_s3::lifecycle::{
+    Action, Content, Day, Layout, Lifecycle, LifecycleConfiguration, Standing, Step, Subject, Terms,
+};
 use cairn_sources::Entry;
 use cairn_types::record::record;
 use cairn_types::s3::StorageClass;
@@ -137,7 +139,12 @@ impl LaterRules {
                 None => (Standing::Current, entry.modified),
             };
             let size = entry.size.unwrap_or(0);
-            let content = (!entry.is_marker()).then_some(Content { size, class: StorageClass::Standard, tags: &[] });
+            let content = (!entry.is_marker()).then_some(Content {
+                size,
+                class: StorageClass::Standard,
+                tags: &[],
+                layout: Layout::Plain,
+            });
             let subject = Subject { key: key.as_str(), standing, since: since.unwrap_or(now), content };
             if let Some(step) = self.due(&subject, now, &mut all_versions).filter(|_| !entry.is_marker()) {
                 expiring.count(&self.rules.rule_ids()[step.rule], size);

@@ -41,7 +41,7 @@ pub(crate) use self::condition_values::storage_headers;
 pub(crate) use self::retry::retry_on_change;
 pub(super) use self::when_found::KeyMeaning;
 pub(crate) use self::when_found::{
-    Admitted, AdmittedReply, NamedBy, SegmentFinder, Symlinks, WhenFound, too_intricate,
+    Admitted, AdmittedReply, NamedBy, SegmentFinder, SegmentList, Symlinks, WhenFound, too_intricate,
 };
 use cairn_model::buckets::{Bucket, Freshness, Moment, QualifiedName};
 

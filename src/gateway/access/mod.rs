@@ -36,8 +36,8 @@ mod ruling;
 mod settings;
 
 pub(crate) use authorised_bucket::{
-    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, NamedBy, SegmentFinder, Symlinks, WhenFound, look_up,
-    retry_on_change, storage_headers, too_intricate,
+    Admitted, AdmittedReply, AuthorisedBucket, CheckedVersion, NamedBy, SegmentFinder, SegmentList, Symlinks,
+    WhenFound, look_up, retry_on_change, storage_headers, too_intricate,
 };
 pub(crate) use cairn_model::buckets::is_private_replica;
 pub(crate) use conditions::setting_headers;

@@ -10,6 +10,7 @@ use cairn_objects::{PutRequest, ReplaceRequest, StageTarget, Staged};
 use cairn_policy::Action;
 use cairn_s3::checksum::ObjectChecksum;
 use cairn_s3::header::keep_client_key;
+use cairn_s3::large_object::not_lockable;
 use cairn_s3::operation::{CopyMetadata, CopyObject, CopyObjectOutput, CopyTags, SelfCopy};
 use cairn_s3::tagging::TagSet;
 use cairn_s3::{S3Error, S3ErrorCode};
@@ -24,7 +25,7 @@ use crate::access::{
 use crate::limits::VERSION_TRIES_MAX;
 use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply, answer_slowly};
 use crate::steps::copy_source::{find_source, refuse_too_large};
-use crate::steps::edit::ObjectEdit;
+use crate::steps::edit::{ObjectEdit, refusal};
 use crate::steps::encryption::{new_encryption, seal_for_object, unlocked};
 use crate::steps::facts::{object_checksum, parts_count};
 use crate::steps::kept_settings::keep_settings;
@@ -115,6 +116,8 @@ async fn try_copy(
     let found = find_source(exchange, source, &copy.source, &copy.source_conditions, symlinks).await?;
     if !is_update {
         refuse_too_large(found.size())?;
+    } else if found.version().large().is_some() {
+        check_update_of_manifest(copy, &found.version().meta)?;
     }
     adopt_source_tags(bucket, source, copy, &found).await?;
     bucket.check_followed_source(&found).await?;
@@ -126,8 +129,11 @@ async fn try_copy(
     };
     let (copy, protection) = kept.as_deref().map_or((copy, protection), |(copy, protection)| (copy, protection));
     let encryption = new_encryption(exchange, bucket, &copy.settings.encryption).await?;
-    let encryption_output =
-        shown_encryption(encryption.as_ref().map(|new| &new.row), copy.settings.encryption.customer_key());
+    let stays_manifest = is_update && found.version().large().is_some();
+    let encryption_output = shown_encryption(
+        encryption.as_ref().filter(|_| !stays_manifest).map(|new| &new.row),
+        copy.settings.encryption.customer_key(),
+    );
     let attempt = Attempt { copy, found: &found, protection, is_update };
     let copied =
         if can_keep_bytes(bucket, source, copy, &found, encryption.as_ref()) && attempt.is_in_pool(bucket).await? {
@@ -152,6 +158,17 @@ async fn try_copy(
         encryption: encryption_output,
         expiration: bucket.configuration().expiration(copy.key.as_str(), last_modified, found.size(), &copied.meta),
     })
+}
+
+/// Refuses an update that would give a manifest a protection or a class that its segments do not get.
+fn check_update_of_manifest(copy: &CopyObject, stored: &ObjectMeta) -> Result<(), S3Error> {
+    if !copy.settings.lock.is_none() {
+        return Err(not_lockable());
+    }
+    if copy.settings.storage_class.is_some_and(|class| class != stored.class) {
+        return Err(refusal("The bytes of a large object are in its segments. Change the storage class of those."));
+    }
+    Ok(())
 }
 
 /// If tags are copied, checks that the caller may read the source's tags and may set them on the copy. All later

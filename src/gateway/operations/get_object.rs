@@ -34,7 +34,10 @@ impl Serve for GetObject {
         let found = bucket.find_download(&mut self.read, start).await?;
         let read = &self.read;
         refuse_replaced(exchange, &found.version().facts.etag)?;
-        let found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
+        let mut found = unlocked(exchange, found, read.customer_key.as_ref()).await?;
+        if read.keeps_manifest {
+            found = bucket.with_present_names(found).await?;
+        }
         let (output, bytes) = if let Some(process) = &read.process {
             download_image(exchange, bucket, read, process, &found).await?
         } else if !read.ranges.is_empty() {

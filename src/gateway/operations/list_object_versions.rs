@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use cairn_catalog::query::{ListPosition, ListedVersion, VersionPosition};
 use cairn_catalog::rows::VersionKind;
-use cairn_objects::Objects;
 use cairn_policy::Action;
 use cairn_s3::S3Error;
 use cairn_s3::operation::{
@@ -52,7 +51,7 @@ impl Serve for ListObjectVersions {
             page.entries,
             page.prefixes,
             |version| version.key.as_bytes(),
-            |version| VersionListEntry::Version(entry(version, &self.scope, &owners, bucket.objects(), now)),
+            |version| VersionListEntry::Version(entry(version, &self.scope, &owners, bucket, now)),
             VersionListEntry::CommonPrefix,
         );
         if self.with_metadata {
@@ -81,7 +80,7 @@ fn entry(
     listed: ListedVersion,
     scope: &ListScope,
     owners: &Owners,
-    objects: &Objects,
+    bucket: &AuthorisedBucket,
     now: UnixMillis,
 ) -> VersionEntry {
     let version_id = listed.id();
@@ -102,13 +101,13 @@ fn entry(
         owner,
         checksum,
         storage_class: listed.class,
-        tier: shown_tier(objects, listed.class),
+        tier: shown_tier(bucket.objects(), listed.class),
         restore: restore_status(listed.restore.as_deref().filter(|_| scope.with_restore_status), now),
         metadata: None,
         content_type: None,
         large: None,
     };
-    let object = listing::with_manifest(object, listed.large.as_deref());
+    let object = listing::with_manifest(object, listed.large.as_deref(), bucket.name());
     VersionEntry::Object { version_id, is_latest, object }
 }
 

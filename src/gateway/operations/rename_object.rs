@@ -24,7 +24,8 @@ use crate::request::{Body, CallFailure, ConditionSource, Exchange, Reply};
 use crate::steps::acl::{acl_headers, acl_of_private_replica};
 use crate::steps::acl_rights::SharedObject;
 use crate::steps::bucket_rules::{admit_inherited, missing_default_encryption, stage_encrypted_copy};
-use crate::steps::manifest::require_for_stored;
+use crate::steps::manifest::refuse_write_back;
+use crate::steps::manifest_contents::require_for_stored;
 use crate::steps::preconditions::etag_condition;
 use crate::steps::symlink::{Link, require_for_link};
 
@@ -145,7 +146,8 @@ async fn try_rename(
     }
     check_kept_attributes(bucket, &request.key, &source.meta).await?;
     if let Some(large) = source.large() {
-        require_for_stored(bucket, &request.source, large).await?;
+        refuse_write_back(bucket.configuration(), &request.key)?;
+        require_for_stored(bucket, Link { key: &request.key, target: &request.source }, large).await?;
     }
     let lock = admit_inherited(bucket, source.meta.clone(), source.meta.lock.as_ref())?;
     bucket.prepare_removal(&request.source, &source.id()).await?;

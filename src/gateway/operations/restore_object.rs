@@ -20,6 +20,7 @@ use crate::limits::RESTORE_IN_PLACE_TIME;
 use crate::request::{Body, ConditionSource, Exchange, catalog_failed};
 use crate::steps::bucket_configuration::default_class::is_on_archive;
 use crate::steps::format::require_lifecycle_format;
+use crate::steps::manifest_contents::place_of_segments;
 
 impl Serve for RestoreObject {
     type Access = DecidedWhenFound;
@@ -54,6 +55,15 @@ impl Serve for RestoreObject {
         };
         if version.meta.symlink_target.is_some() {
             let message = "The object is a symlink. Restore its target.";
+            let error = S3Error::with_message(S3ErrorCode::InvalidObjectState, message);
+            return Err(error.in_oss(S3ErrorCode::OperationNotSupported));
+        }
+        // A manifest that has reached an archive must come back like any object, or nobody could read its segments' names.
+        if let Some(large) = version.large()
+            && !version.body.tier().is_some_and(|place| place.archive)
+        {
+            let place = place_of_segments(bucket, key, large, found.is_latest()).await;
+            let message = format!("The object is a large object. Restore its segments, {place}.");
             let error = S3Error::with_message(S3ErrorCode::InvalidObjectState, message);
             return Err(error.in_oss(S3ErrorCode::OperationNotSupported));
         }

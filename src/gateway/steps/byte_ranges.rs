@@ -12,6 +12,7 @@ use http::StatusCode;
 
 use super::download::{bytes_of, cut, describe};
 use crate::access::{Admitted, AuthorisedBucket, WhenFound};
+use crate::limits::RANGE_OVERLAPS_MAX;
 use crate::request::CallFailure;
 
 /// Answers `read.ranges` of `found`, which is unlocked. Ranges outside the object are dropped.
@@ -23,7 +24,10 @@ pub(crate) async fn download_ranges(
 ) -> Result<(GetObjectOutput, ResponseBody), S3Error> {
     let size = found.size();
     let wanted = if read.ranges.len() <= RANGES_MAX { read.ranges.as_slice() } else { &[] };
-    let ranges: Vec<ByteRange> = wanted.iter().filter_map(|range| range.resolve(size).ok()).collect();
+    let mut ranges: Vec<ByteRange> = wanted.iter().filter_map(|range| range.resolve(size).ok()).collect();
+    if overlaps(&ranges) > RANGE_OVERLAPS_MAX {
+        ranges.clear();
+    }
     // The answer to the first range decides about conditions, `If-Range` and 416.
     let mut single = read.clone();
     single.selection = RequestedBytes::Range(match ranges.first() {
@@ -52,4 +56,12 @@ pub(crate) async fn download_ranges(
     let rest = Box::pin(pieces.map_err(|error| cut(&error)));
     let body = ResponseBody::Stream { first: Some(first.concat().into()), rest, left: output.bytes.len };
     Ok((output, body))
+}
+
+/// Counts the pairs of ranges that share a byte.
+fn overlaps(ranges: &[ByteRange]) -> usize {
+    let share = |one: &ByteRange, other: &ByteRange| {
+        one.offset < other.offset + other.len && other.offset < one.offset + one.len
+    };
+    ranges.iter().enumerate().map(|(index, one)| ranges[..index].iter().filter(|other| share(one, other)).count()).sum()
 }

@@ -1,7 +1,7 @@
 //! The steps that downloads share: the headers and the bytes of their answer.
 
 use cairn_catalog::query::BodyRange;
-use cairn_catalog::rows::{LargeBody, ObjectLock};
+use cairn_catalog::rows::{EncryptionMode, ObjectLock};
 use cairn_http_server::http1::{BodyCut, ResponseBody};
 use cairn_model::encryption::shown_encryption;
 use cairn_objects::{BodyStream, StreamError};
@@ -31,9 +31,9 @@ pub(crate) async fn describe(
     let mut facts = object_facts(bucket.configuration(), found);
     facts.settings = shown_settings(bucket, read, found);
     if read.keeps_manifest
-        && let Some(LargeBody::Static(manifest)) = found.version().large()
+        && let Some(etag) = found.etag_of_manifest()
     {
-        facts.etag = manifest.own_etag.clone();
+        facts.etag = etag.clone();
     }
     // The closure can ignore its argument: `part_facts` has already looked up the one part that the request names.
     read.answer(&facts, |_part_number| part)
@@ -104,9 +104,12 @@ fn shown_settings(bucket: &AuthorisedBucket<WhenFound>, read: &ObjectRead, found
         if bucket.may_on_version(&right, version) { Some(lock) } else { None }
     };
     let expiration = || bucket.configuration().expiration(key.as_str(), version.aging_since(), named.size(), meta);
+    // The encryption of a manifest says nothing about its segments. Only a customer's key must be confirmed.
+    let encryption = content.meta.encryption.as_ref();
+    let encryption = encryption.filter(|row| found.joined().is_none() || row.mode == EncryptionMode::Customer);
     ShownSettings {
         expiration: named.is_latest().then(expiration).flatten(),
-        encryption: shown_encryption(content.meta.encryption.as_ref(), read.customer_key.as_ref()),
+        encryption: shown_encryption(encryption, read.customer_key.as_ref()),
         replication: shown_replication(bucket.configuration().routes(), key, version, named.deliveries()),
         storage_class: content.meta.class,
         tier: shown_tier(bucket.objects(), content.meta.class),

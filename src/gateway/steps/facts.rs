@@ -9,8 +9,8 @@ use cairn_s3::header::UserMetadata;
 use cairn_s3::large_object::LargeObject;
 use cairn_s3::response::{ObjectFacts, ShownSettings};
 use cairn_s3::restore::RestoreStatus;
-use cairn_types::UnixMillis;
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, StorageClass};
+use cairn_types::{BucketName, UnixMillis};
 
 use crate::access::Admitted;
 
@@ -39,18 +39,19 @@ pub(crate) fn object_facts(bucket: &Bucket, found: &Admitted) -> ObjectFacts {
         checksum: object_checksum(&version.facts, parts_count),
         crc64: version.facts.crc64_xz,
         object_type: object_type(named.kind, &version.facts.etag),
-        large: version.large().map(large_object),
+        large: version.large().map(|large| large_object(large, &bucket.access.name)),
         parts_count,
         version_id: bucket.shown_id(named.id()),
         settings: ShownSettings::default(),
     }
 }
 
-pub(crate) fn large_object(large: &LargeBody) -> LargeObject {
+/// Describes a manifest that is in the bucket `holder`.
+pub(crate) fn large_object(large: &LargeBody, holder: &BucketName) -> LargeObject {
     match large {
         LargeBody::Static(_) => LargeObject::Static,
         LargeBody::Dynamic(place) => {
-            LargeObject::Dynamic { container: place.bucket.clone(), prefix: place.prefix.as_str().to_owned() }
+            LargeObject::Dynamic { container: place.seen_from(holder).bucket, prefix: place.prefix.as_str().to_owned() }
         }
     }
 }

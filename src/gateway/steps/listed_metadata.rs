@@ -82,7 +82,9 @@ async fn look_up(
     }
     let may_read_tags = bucket.may_on_version(&Right::on_version(READ_TAGS, &key, version_id), version);
     let tags = if may_read_tags { meta.tags.as_slice() } else { &[] };
-    let (user, encryption) =
-        (UserMetadata::from_pairs(meta.user.clone()), shown_encryption(meta.encryption.as_ref(), None));
+    let (user, encryption) = (
+        UserMetadata::from_pairs(meta.user.clone()),
+        shown_encryption(meta.encryption.as_ref().filter(|_| meta.large.is_none()), None),
+    );
     Ok(Some(ListedMetadata::new(&meta.headers, &user, encryption.as_ref(), tags)))
 }

@@ -2,7 +2,8 @@
 //! would copy such an object as an empty file.
 //!
 //! # Invariants
-//! Each prefix is listed with the caller's rights. An object that the caller could not read keeps its own size.
+//! Each prefix is listed with the caller's rights. No object is listed with less than the size that it had when its
+//! manifest was written.
 
 use cairn_catalog::rows::SegmentPrefix;
 use cairn_s3::large_object::{LargeObject, joined_etag, joined_size};
@@ -48,13 +49,15 @@ pub(crate) async fn join_dynamic<E: Send>(
 }
 
 fn place_of(object: &ObjectEntry) -> Option<SegmentPrefix> {
-    let LargeObject::Dynamic { container, prefix } = &object.large.as_ref()?.object else { return None };
+    let manifest = object.large.as_ref()?;
+    let LargeObject::Dynamic { container, prefix } = &manifest.object else { return None };
     let prefix = ObjectKey::parse(prefix.clone()).ok()?;
-    Some(SegmentPrefix { bucket: container.clone(), prefix, ..SegmentPrefix::default() })
+    Some(SegmentPrefix { bucket: container.clone(), prefix, size: manifest.joined_size, ..SegmentPrefix::default() })
 }
 
 /// Returns the number of segments that were listed, or an upper bound.
 async fn resolve(finder: &SegmentFinder, object: &mut ObjectEntry, place: &SegmentPrefix) -> Result<usize, S3Error> {
+    object.size = object.size.max(place.size);
     let list = match finder.list(place).await {
         Ok(list) => list,
         Err(error) if error.code == S3ErrorCode::InvalidSegment => return Ok(DYNAMIC_SEGMENTS_MAX as usize),
@@ -62,7 +65,7 @@ async fn resolve(finder: &SegmentFinder, object: &mut ObjectEntry, place: &Segme
         Err(error) => return Err(error),
     };
     if let Some(size) = joined_size(&list.segments).filter(|size| *size <= JOINED_BYTES_MAX) {
-        object.size = size;
+        object.size = size.max(place.size);
         object.etag = joined_etag(&list.segments);
         object.object_type = ObjectType::Multipart;
     }

@@ -4,11 +4,11 @@ use bytes::Bytes;
 use cairn_catalog::query::{ListPosition, ListedObject};
 use cairn_catalog::rows::LargeBody;
 use cairn_model::buckets::Freshness;
-use cairn_objects::{ListPage, ListRequest, Objects};
+use cairn_objects::{ListPage, ListRequest};
 use cairn_s3::large_object::ListedManifest;
 use cairn_s3::operation::{ListScope, PageStart};
 use cairn_s3::response::{ListEntry, ObjectEntry};
-use cairn_types::UnixMillis;
+use cairn_types::{BucketName, UnixMillis};
 
 use super::facts::{large_object, listed_checksum, object_type, restore_status, shown_tier};
 use crate::access::AuthorisedBucket;
@@ -81,7 +81,7 @@ pub(crate) fn object_entries(
     bucket: &AuthorisedBucket,
 ) -> Vec<ListEntry> {
     let now = bucket.now();
-    let entry = |listed| ListEntry::Object(object_entry(listed, scope, owners, bucket.objects(), now));
+    let entry = |listed| ListEntry::Object(object_entry(listed, scope, owners, bucket, now));
     merged(page.entries, page.prefixes, |listed| listed.key.as_bytes(), entry, ListEntry::CommonPrefix)
 }
 
@@ -89,7 +89,7 @@ fn object_entry(
     listed: ListedObject,
     scope: &ListScope,
     owners: Option<&Owners>,
-    objects: &Objects,
+    bucket: &AuthorisedBucket,
     now: UnixMillis,
 ) -> ObjectEntry {
     let summary = listed.summary;
@@ -102,18 +102,18 @@ fn object_entry(
         owner: owners.map(|owners| owners.show(&summary.owner)),
         checksum: listed_checksum(summary.checksums.first()),
         storage_class: summary.class,
-        tier: shown_tier(objects, summary.class),
+        tier: shown_tier(bucket.objects(), summary.class),
         restore: restore_status(summary.restore.as_deref().filter(|_| scope.with_restore_status), now),
         metadata: None,
         content_type: listed.content_type,
         large: None,
     };
-    with_manifest(entry, summary.large.as_deref())
+    with_manifest(entry, summary.large.as_deref(), bucket.name())
 }
 
 /// Marks the entry of a manifest, and gives a static one the size of its joined segments.
 #[inline]
-pub(crate) fn with_manifest(mut entry: ObjectEntry, large: Option<&LargeBody>) -> ObjectEntry {
+pub(crate) fn with_manifest(mut entry: ObjectEntry, large: Option<&LargeBody>, holder: &BucketName) -> ObjectEntry {
     let Some(large) = large else { return entry };
     let own_etag = match large {
         LargeBody::Static(manifest) => {
@@ -122,7 +122,11 @@ pub(crate) fn with_manifest(mut entry: ObjectEntry, large: Option<&LargeBody>) -
         }
         LargeBody::Dynamic(_) => entry.etag.clone(),
     };
-    let large = Some(Box::new(ListedManifest { object: large_object(large), own_etag }));
+    let large = Some(Box::new(ListedManifest {
+        object: large_object(large, holder),
+        own_etag,
+        joined_size: large.joined_size(),
+    }));
     ObjectEntry { large, checksum: None, ..entry }
 }
 

@@ -6,11 +6,9 @@ use std::fmt::Write;
 use bytes::Bytes;
 use cairn_catalog::query::BodyRange;
 use cairn_catalog::rows::{EncryptionMode, LargeBody, SegmentPrefix, StaticManifest};
-use cairn_model::buckets::QualifiedName;
+use cairn_model::buckets::Bucket;
 use cairn_model::encryption::check_customer_key;
-use cairn_policy::{BucketAccess, BucketRef, Setting};
 use cairn_runtime::boxed;
-use cairn_s3::address::CopySource;
 use cairn_s3::auth::uri_encode_path;
 use cairn_s3::encryption::CustomerKey;
 use cairn_s3::large_object::{
@@ -19,16 +17,17 @@ use cairn_s3::large_object::{
 use cairn_s3::limits::{MANIFEST_BYTES_MAX, STATIC_SEGMENTS_MAX};
 use cairn_s3::operation::PutObject;
 use cairn_s3::range::RequestRange;
+use cairn_s3::replication::Switch;
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::ETag;
 use cairn_types::{BucketName, ObjectKey};
 use futures::{StreamExt, TryStreamExt, stream};
 
+use super::bucket_configuration::replication;
 use super::edit::refusal;
-use super::encryption::unlocked;
-use crate::access::{AuthorisedBucket, NamedBy, NewSetting, SegmentFinder, authorise_copy_source, too_intricate};
+use super::manifest_contents::{require_for_contents, require_in_replicas};
+use crate::access::{AuthorisedBucket, NamedBy, SegmentFinder, too_intricate};
 use crate::limits::{JOINED_BYTES_MAX, JOINED_SEGMENTS_MAX, MANIFEST_DEPTH_MAX, SEGMENT_LOOKUPS_AT_ONCE};
-use crate::request::catalog_failed;
 
 /// A static manifest whose segments were all found.
 pub(crate) struct CheckedManifest {
@@ -48,56 +47,40 @@ struct Found {
     depth: u32,
 }
 
-/// Checks that the caller may list the prefix of a dynamic manifest, and read every key under it. Of a bucket that does
-/// not exist yet, only the name counts.
-///
-/// # Errors
-/// `AccessDenied`; `InvalidRequest` for a bucket of another owner.
-#[boxed]
-pub(crate) async fn require_for_prefix(bucket: &AuthorisedBucket, place: &SegmentPrefix) -> Result<(), S3Error> {
-    let exchange = bucket.exchange();
-    let name = QualifiedName { namespace: bucket.qualified_name().namespace.clone(), name: place.bucket.clone() };
-    let found = exchange.gateway.buckets().find(&name, exchange.began, exchange.deadline).await;
-    let found = found.map_err(|error| catalog_failed(&error))?;
-    let names = BucketRef { namespace: name.namespace.as_str(), name: &name.name };
-    let by_name = BucketAccess::private(names, bucket.access().owner.clone());
-    let access = found.as_ref().map_or(&by_name, |found| &found.access);
-    NewSetting::on_prefix(access, place.prefix.as_str()).require(exchange, Setting::DynamicManifest)?;
-    if access.owner != by_name.owner {
-        return Err(refusal("The segments must be in a bucket of the account that owns the manifest's bucket."));
+/// Refuses a manifest that a migration would write back. The source would get only the manifest's own bytes.
+pub(crate) fn refuse_write_back(bucket: &Bucket, key: &ObjectKey) -> Result<(), S3Error> {
+    let writes_back = replication::stored(bucket)?.rules.iter().any(|rule| {
+        rule.options.write_back.is_some()
+            && (rule.s3.status == Switch::Enabled || bucket.migration().is_some())
+            && rule.prefixes().iter().any(|prefix| key.as_str().starts_with(prefix))
+    });
+    if writes_back {
+        return Err(refusal(
+            "A bucket whose migration writes back takes no large objects, because the source would get the manifest in \
+             place of the bytes. Upload the object in one piece, or with a multipart upload.",
+        ));
     }
     Ok(())
 }
 
-/// Checks that the caller could have written the manifest that is stored under `key`.
-///
-/// # Errors
-/// `AccessDenied`; the errors of a read of the manifest or of a segment.
+/// Returns the joined size of the objects under the prefix of a new dynamic manifest, without the object `key` that the
+/// manifest replaces. A prefix that cannot be joined at present has 0 bytes.
 #[boxed]
-pub(crate) async fn require_for_stored(
+pub(crate) async fn present_size(
     bucket: &AuthorisedBucket,
     key: &ObjectKey,
-    large: &LargeBody,
-) -> Result<(), S3Error> {
-    if let LargeBody::Dynamic(place) = large {
-        return require_for_prefix(bucket, place).await;
-    }
-    let QualifiedName { namespace, name } = bucket.qualified_name().clone();
-    let source = CopySource { namespace: Some(namespace), bucket: name, key: key.clone(), version_id: None };
-    let mut reader = authorise_copy_source(bucket.exchange(), &source, None).await?;
-    let found = unlocked(bucket.exchange(), reader.find_object(key, None, BodyRange::From(0)).await?, None).await?;
-    let list = found.joined().ok_or(S3ErrorCode::OperationAborted)?.list().await?;
-    let finder = bucket.segment_finder();
-    let check = |index: usize| require_segment(&finder, &list.segments[index]);
-    stream::iter(0..list.segments.len()).map(check).buffered(SEGMENT_LOOKUPS_AT_ONCE).try_collect().await
-}
-
-async fn require_segment(finder: &SegmentFinder, segment: &Segment) -> Result<(), S3Error> {
-    let Segment::Object(ObjectSegment { bucket, key, .. }) = segment else { return Ok(()) };
-    match finder.find(bucket, key, NamedBy::StaticManifest, BodyRange::Nothing).await {
-        Err(error) if error.code.status() != http::StatusCode::NOT_FOUND => Err(error),
-        Ok(_) | Err(_) => Ok(()),
-    }
+    place: &SegmentPrefix,
+) -> Result<u64, S3Error> {
+    let mut list = match bucket.segment_finder().list(place).await {
+        Ok(list) => list,
+        Err(error) if matches!(error.code, S3ErrorCode::NoSuchKey | S3ErrorCode::InvalidSegment) => return Ok(0),
+        Err(error) => return Err(error),
+    };
+    list.segments
+        .retain(|segment| !matches!(segment, Segment::Object(old) if old.bucket == *bucket.name() && old.key == *key));
+    joined_size(&list.segments)
+        .filter(|size| *size <= JOINED_BYTES_MAX)
+        .ok_or_else(|| S3ErrorCode::EntityTooLarge.into())
 }
 
 /// Looks up each segment of the static manifest that `put` writes, with the caller's rights.
@@ -119,11 +102,17 @@ pub(crate) async fn check_static(
     let mut row = StaticManifest::default();
     let mut segments = Vec::new();
     let mut problems = String::new();
+    let mut nested = Vec::new();
     while let Some(found) = lookups.try_next().await? {
         row.segments = row.segments.saturating_add(found.segments).saturating_add(1);
         row.depth = row.depth.max(found.depth.saturating_add(1));
         if row.segments > JOINED_SEGMENTS_MAX || row.depth > MANIFEST_DEPTH_MAX {
             return Err(refusal(too_intricate()));
+        }
+        if let Ok(Segment::Object(object)) = &found.segment
+            && found.depth > 0
+        {
+            nested.push((object.bucket.clone(), object.key.clone()));
         }
         match found.segment {
             Ok(segment) => segments.push(segment),
@@ -133,6 +122,8 @@ pub(crate) async fn check_static(
     if !problems.is_empty() {
         return Err(refusal(problems.trim_end()));
     }
+    require_in_replicas(bucket, &put.key, &segments).await?;
+    require_for_contents(bucket, &put.key, nested, customer).await?;
     let etag = joined_etag(&segments);
     if expected.is_some_and(|expected| !without_part_count(expected).eq_ignore_ascii_case(without_part_count(&etag))) {
         return Err(S3Error::with_message(S3ErrorCode::BadDigest, "The ETag is not that of the segments."));

@@ -21,6 +21,7 @@ pub(crate) mod listed_metadata;
 pub(crate) mod listed_segments;
 pub(crate) mod listing;
 pub(crate) mod manifest;
+pub(crate) mod manifest_contents;
 pub(crate) mod new_object;
 pub(crate) mod overwrite;
 pub(crate) mod preconditions;

@@ -2,8 +2,9 @@
 
 use cairn_catalog::command::{RetentionChange, TagsChange, VersionChange};
 use cairn_imports::through::IfMissing;
-use cairn_objects::UpdateRequest;
+use cairn_objects::{ObjectError, UpdateRequest};
 use cairn_s3::S3Error;
+use cairn_s3::large_object::not_lockable;
 use cairn_s3::lock::GovernanceBypass;
 use cairn_s3::operation::ObjectTarget;
 use cairn_s3::tagging::TagSet;
@@ -67,7 +68,11 @@ async fn try_update(
     };
     let updated = async {
         bucket.prepare_change(&object.key, object.version_id.as_ref(), IfMissing::Fails).await?;
-        bucket.objects().update(&bucket.view(), request).await.map_err(CallFailure::from)
+        bucket.objects().update(&bucket.view(), request).await.map_err(|error| match error {
+            // In a bucket with object lock, the shard refuses only the lock of a manifest in this way.
+            ObjectError::ObjectLockOff if bucket.configuration().settings.object_lock => not_lockable().into(),
+            error => CallFailure::from(error),
+        })
     };
     match updated.await {
         Ok(changed) => Ok(bucket.shown_id(changed.id())),

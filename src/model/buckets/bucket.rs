@@ -12,7 +12,7 @@ use cairn_replication::rules::{self, ReplicationRoute, Rules};
 use cairn_s3::configuration::{Payer, VersioningConfiguration, VersioningExclusions};
 use cairn_s3::cors::CorsConfiguration;
 use cairn_s3::encryption::BucketEncryption;
-use cairn_s3::lifecycle::{self, Content, Lifecycle, LifecycleConfiguration, RemovalNotice, Standing, Subject};
+use cairn_s3::lifecycle::{self, Lifecycle, LifecycleConfiguration, RemovalNotice, Standing, Subject};
 use cairn_s3::lock::{DefaultRetention, ObjectLockConfiguration};
 use cairn_s3::logging::{self, LoggingConfiguration};
 use cairn_s3::notification::{self, DatedRule, EventFilter, NotificationRules};
@@ -295,7 +295,7 @@ impl Bucket {
 
     /// Returns when the current version of `key` expires, as `x-amz-expiration` shows it.
     pub fn expiration(&self, key: &str, modified: UnixMillis, size: u64, meta: &ObjectMeta) -> Option<RemovalNotice> {
-        let content = Some(Content { size, class: meta.class, tags: &meta.tags });
+        let content = Some(super::subject::content_of(size, meta));
         self.lifecycle().ok()??.notice(&Subject { key, standing: Standing::Current, since: modified, content })
     }
 

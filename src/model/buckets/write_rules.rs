@@ -19,11 +19,15 @@ use crate::other_regions::OtherRegions;
 /// retention.
 ///
 /// # Errors
-/// `AccessDenied` for a public ACL or for SSE-C, if the bucket blocks them; `InternalError` if a rule cannot be read.
+/// `AccessDenied` for a public ACL or for SSE-C, if the bucket blocks them; `InternalError` if a rule cannot be read;
+/// `InvalidRequest` for the manifest of a large object that would get the default retention.
 pub fn admit_version(bucket: &Bucket, now: UnixMillis, meta: &mut ObjectMeta) -> Result<(), S3Error> {
     refuse_public_acl(bucket, meta)?;
     refuse_customer_key(bucket, meta)?;
     let Some(rule) = bucket.retention.as_ref().map_err(unreadable_default)? else { return Ok(()) };
+    if meta.large.is_some() {
+        return Err(cairn_s3::large_object::not_lockable());
+    }
     let lock = meta.lock.get_or_insert_default();
     if lock.retention.is_none_or(|retention| retention.until <= now) {
         lock.retention = Some(rule.starting_at(now));

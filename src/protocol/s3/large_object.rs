@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::checksum::{Md5, Md5Digest};
 use crate::range::{ByteRange, RequestRange};
+use crate::{S3Error, S3ErrorCode};
 
 /// Says how a manifest names its segments.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,6 +27,8 @@ pub struct ListedManifest {
     pub object: LargeObject,
     /// The ETag of the manifest's own bytes.
     pub own_etag: ETag,
+    /// The size of the joined segments when the manifest was written.
+    pub joined_size: u64,
 }
 
 /// Makes a PUT write a manifest.
@@ -129,6 +132,13 @@ pub fn joined_etag(segments: &[Segment]) -> ETag {
 /// Returns the size of a large object in bytes; `None` if that number overflows.
 pub fn joined_size(segments: &[Segment]) -> Option<u64> {
     segments.iter().try_fold(0_u64, |size, segment| size.checked_add(segment.length()))
+}
+
+/// Returns the error for a request that would lock a manifest.
+pub fn not_lockable() -> S3Error {
+    let message = "A large object cannot be locked, because a lock on its manifest would not protect its segments. Use \
+                   a copy of it, or a multipart upload.";
+    S3Error::with_message(S3ErrorCode::InvalidRequest, message)
 }
 
 /// Returns the body of a static manifest, which is also Swift's answer to `?multipart-manifest=get`.

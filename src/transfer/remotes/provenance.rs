@@ -152,32 +152,48 @@ pub fn imported_id(text: &str) -> VersionId {
 }
 
 fn manifest_text(large: &LargeBody) -> String {
-    match large {
-        LargeBody::Dynamic(place) => format!("dynamic {} {}", place.bucket, uri_encode_path(place.prefix.as_bytes())),
-        LargeBody::Static(StaticManifest { size, own_etag, segments, depth, .. }) => {
-            let kind = if own_etag.kind == ETagKind::Md5 { "md5" } else { "opaque" };
-            format!("static {size} {segments} {depth} {kind} {own_etag}")
+    let (text, written_in) = match large {
+        LargeBody::Dynamic(SegmentPrefix { bucket, prefix, size, written_in, .. }) => {
+            (format!("dynamic {bucket} {} {size}", uri_encode_path(prefix.as_bytes())), written_in)
         }
+        LargeBody::Static(StaticManifest { size, own_etag, segments, depth, written_in, .. }) => {
+            let kind = if own_etag.kind == ETagKind::Md5 { "md5" } else { "opaque" };
+            (format!("static {size} {segments} {depth} {kind} {own_etag}"), written_in)
+        }
+    };
+    match written_in {
+        Some(name) => format!("{text} {name}"),
+        None => text,
     }
 }
 
 fn parse_manifest(text: &str) -> Option<LargeBody> {
+    let written_in = |rest: &[&str]| match rest {
+        [] => Some(None),
+        [name] => BucketName::parse(name).ok().map(Some),
+        _ => None,
+    };
     match *text.split(' ').collect::<Vec<_>>() {
-        ["dynamic", bucket, prefix] => Some(LargeBody::Dynamic(SegmentPrefix {
+        ["dynamic", bucket, prefix, size, ref rest @ ..] => Some(LargeBody::Dynamic(SegmentPrefix {
             bucket: BucketName::parse(bucket).ok()?,
             prefix: ObjectKey::parse(percent_decode(prefix).ok()?.into_owned()).ok()?,
+            size: size.parse().ok()?,
+            written_in: written_in(rest)?,
             ..SegmentPrefix::default()
         })),
-        ["static", size, segments, depth, kind @ ("md5" | "opaque"), etag] => Some(LargeBody::Static(StaticManifest {
-            size: size.parse().ok()?,
-            segments: segments.parse().ok()?,
-            depth: depth.parse().ok()?,
-            own_etag: ETag {
-                kind: if kind == "md5" { ETagKind::Md5 } else { ETagKind::Opaque },
-                text: md5_from_hex(etag)?.to_hex(),
-            },
-            ..StaticManifest::default()
-        })),
+        ["static", size, segments, depth, kind @ ("md5" | "opaque"), etag, ref rest @ ..] => {
+            Some(LargeBody::Static(StaticManifest {
+                size: size.parse().ok()?,
+                segments: segments.parse().ok()?,
+                depth: depth.parse().ok()?,
+                own_etag: ETag {
+                    kind: if kind == "md5" { ETagKind::Md5 } else { ETagKind::Opaque },
+                    text: md5_from_hex(etag)?.to_hex(),
+                },
+                written_in: written_in(rest)?,
+                ..StaticManifest::default()
+            }))
+        }
         _ => None,
     }
 }
@@ -201,10 +217,10 @@ mod tests {
 
     #[test]
     fn a_manifest_keeps_its_text() {
-        for text in ["dynamic bkt a%20b/", "static 9 3 1 md5 d41d8cd98f00b204e9800998ecf8427e"] {
+        for text in ["dynamic bkt a%20b/ 9 home", "static 9 3 1 md5 d41d8cd98f00b204e9800998ecf8427e home"] {
             assert_eq!(super::parse_manifest(text).as_ref().map(super::manifest_text).as_deref(), Some(text));
         }
-        for text in ["", "dynamic bkt", "dynamic bkt ", "static 9 3 1 md5 e"] {
+        for text in ["", "dynamic bkt", "dynamic bkt  9", "dynamic bkt a 9 home more", "static 9 3 1 md5 e"] {
             assert_eq!(super::parse_manifest(text), None, "{text}");
         }
     }

@@ -179,8 +179,7 @@ def test_a_dynamic_segment_that_changes_during_a_read_is_an_error(swift):
 def test_a_dynamic_object_follows_its_prefix(swift):
     large = Large(swift, "dynamic")
     swift.store(f"{large.holder}/part/9", b"more")
-    swift.delete(large.segments[0]).expect(204)
-    assert swift.read(large.path) == b"".join(SEGMENTS[1:]) + b"more"
+    assert swift.read(large.path) == WHOLE + b"more"
 
 
 def test_a_static_manifest_has_ranges_data_and_other_manifests(swift, static):

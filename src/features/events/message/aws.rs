@@ -14,7 +14,7 @@ pub(super) fn record(notice: &Notice<'_>, rule_id: &str, key: &str) -> String {
     let parameters = Fields::default().with("sourceIPAddress", requester.map_or(SERVICE, |by| &by.address));
     let object = notice
         .object(key)
-        .with_some("size", notice.has_content().then_some(row.size))
+        .with_some("size", notice.has_content().then_some(row.shown_size()))
         .with_some("sequencer", notice.position.map(|position| source.sequencer(position)));
     let record = Fields::default()
         .with("eventVersion", "2.3")

@@ -76,7 +76,7 @@ fn object(notice: &Notice<'_>, key: &str) -> Fields {
     let is_folder = row.null && row.upload.is_none() && notice.has_content() && row.key.as_str().ends_with('/');
     notice
         .object(key)
-        .with_some("size", (notice.has_content() && row.size > 0).then_some(row.size))
+        .with_some("size", (notice.has_content() && row.shown_size() > 0).then_some(row.shown_size()))
         .with_some("versionId", is_folder.then_some("null"))
         .with_some("contentType", metadata.as_ref().map(|metadata| &metadata["content-type"]))
         .with_some("userMetadata", metadata.as_ref())

@@ -6,6 +6,7 @@
 mod frozen;
 mod joined;
 mod retrieval;
+mod rewritten;
 mod segments;
 mod styled_key;
 mod symlink;
@@ -29,7 +30,7 @@ use futures::future::BoxFuture;
 use self::joined::Joined;
 pub(crate) use self::joined::too_intricate;
 use self::retrieval::Retrieval;
-pub(crate) use self::segments::{NamedBy, SegmentFinder};
+pub(crate) use self::segments::{NamedBy, SegmentFinder, SegmentList};
 pub(in crate::access) use self::styled_key::KeyMeaning;
 pub(crate) use self::symlink::Symlinks;
 use super::{AuthorisedBucket, ObjectCheck, retry_on_change};
@@ -49,6 +50,8 @@ pub(crate) struct WhenFound {
     key_meaning: KeyMeaning,
     /// Whether the object is only a segment of the one that the request is about.
     is_for_segment: bool,
+    /// Whether a dynamic large object that has lost segments is found. Nobody may read its bytes.
+    accepts_missing_segments: bool,
 }
 
 impl ObjectCheck for WhenFound {
@@ -90,12 +93,18 @@ pub(crate) struct Admitted {
     retrieval: Retrieval,
     /// Set if `found` is a manifest that shows the bytes of its segments.
     joined: Option<Joined>,
+    /// Whether `found` is a static manifest that shows other bucket names than it stores.
+    is_rewritten: bool,
 }
 
 /// A reply about an [`Admitted`] version. Only [`Admitted::reply`] makes one.
 pub(crate) struct AdmittedReply<T>(Reply<T>);
 
 impl Admitted {
+    fn new(found: OpenVersion) -> Self {
+        Self { found, link: None, retrieval: Retrieval::default(), joined: None, is_rewritten: false }
+    }
+
     /// Allows a reply about this version to be sent.
     #[allow(clippy::unused_self, reason = "`self` is the proof that access was decided")]
     pub(crate) fn reply<T>(&self, reply: impl Into<Reply<T>>) -> AdmittedReply<T> {
@@ -126,6 +135,10 @@ impl<T> From<AdmittedReply<T>> for Reply<T> {
     }
 }
 
+fn indirect_read(body: &BodyRange) -> OperationLabel<'static> {
+    if matches!(body, BodyRange::Nothing) { OperationLabel::IndirectHead } else { OperationLabel::IndirectGet }
+}
+
 impl AuthorisedBucket<WhenFound> {
     /// Finds a version that is not a delete marker, and checks the request's rights on that version. Follows a
     /// symlink, and the manifest of a large object.
@@ -152,19 +165,21 @@ impl AuthorisedBucket<WhenFound> {
         body: BodyRange,
     ) -> Result<Admitted, S3Error> {
         let found = self.open_and_check(key, version_id.clone(), body.clone()).await?;
-        if self.bucket.access_logging().is_some() && !self.exchange.has_line_for_read(key) {
+        if self.bucket.access_logging().is_some()
+            && (self.object_check.is_for_segment || !self.exchange.has_line_for_read(key))
+        {
             self.log_read(key, version_id, &body, Ok(&found));
         }
         let mut admitted = match found.version().meta.symlink_target.clone() {
-            Some(target) if symlinks != Symlinks::Keep => self.follow(Box::new(found), target, body).await?,
-            Some(_) | None => Admitted { found, link: None, retrieval: Retrieval::default(), joined: None },
+            Some(target) if symlinks != Symlinks::Keep => self.follow(Box::new(found), target, body.clone()).await?,
+            Some(_) | None => Admitted::new(found),
         };
         admitted.retrieval = self.retrieval_of(admitted.version());
         if matches!(admitted.version().meta.class, StorageClass::Glacier | StorageClass::DeepArchive) {
             admitted = self.freeze_unless_restored(admitted).await?;
         }
         if admitted.version().meta.large.is_some() && symlinks == Symlinks::Follow {
-            return self.join(admitted).await;
+            return self.join(admitted, &body).await;
         }
         Ok(admitted)
     }
@@ -177,9 +192,7 @@ impl AuthorisedBucket<WhenFound> {
         body: &BodyRange,
         found: Result<&OpenVersion, &S3Error>,
     ) {
-        let reads_bytes = !matches!(body, BodyRange::Nothing);
-        let operation = if reads_bytes { OperationLabel::IndirectGet } else { OperationLabel::IndirectHead };
-        let line = self.exchange.begin_line(&self.bucket, operation, key).of_version(version_id);
+        let line = self.exchange.begin_line(&self.bucket, indirect_read(body), key).of_version(version_id);
         line.end(&self.bucket, found.map(|found| Some(found.version().facts.size)));
     }
 
@@ -260,7 +273,7 @@ impl AuthorisedBucket<WhenFound> {
             Ok(found) => {
                 self.check_rights(&rights_on(self, Some(&found)), &TargetState::of(found.version()))?;
                 self.exchange.note_granted(&self.bucket);
-                Ok(Admitted { found, link: None, retrieval: Retrieval::default(), joined: None })
+                Ok(Admitted::new(found))
             }
             Err(error) if error.code == S3ErrorCode::NoSuchUpload => {
                 self.check_rights(&rights_on(self, None), &TargetState::Absent)?;

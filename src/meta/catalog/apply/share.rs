@@ -336,6 +336,7 @@ impl Share {
             foreign_id: version.foreign_id.clone(),
             marker: version.is_marker(),
             size: version.facts.size,
+            joined_size: version.large().map(|_| version.shown_size()),
             etag: version.facts.etag.clone(),
             meta: has_meta.then(|| Box::new(shown(&version.meta))),
             ..FeedRow::default()

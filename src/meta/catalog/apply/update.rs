@@ -89,6 +89,10 @@ fn apply(
     if matches!(change, VersionChange::Encryption(_)) && draft.has_reached(TRANSIT_FORMAT)? {
         check_removable(version, draft.trusted_now, Bypass::No)?;
     }
+    if version.large().is_some() && adds_lock(change) {
+        // The lock of a manifest would not protect its segments.
+        return refuse(Refusal::ObjectLockOff);
+    }
     let meta = &mut version.meta;
     match change {
         VersionChange::Tags(set) => version.set_tags(set.tags.clone()),
@@ -108,6 +112,14 @@ fn apply(
         VersionChange::LegalHold(on) => lock(&mut meta.lock).legal_hold = *on,
     }
     Ok(())
+}
+
+fn adds_lock(change: &VersionChange) -> bool {
+    match change {
+        VersionChange::Retention(change) => change.retention.is_some(),
+        VersionChange::LegalHold(on) => *on,
+        VersionChange::Tags(_) | VersionChange::Acl(_) | VersionChange::Encryption(_) => false,
+    }
 }
 
 /// Returns the stamp for a change that is made now. It is later than the version's other stamps, even if those come

@@ -186,10 +186,17 @@ record! {
         21 => pub meta: Option<Box<ObjectMeta>>,
         /// For `RestoreCompleted`, the end of the temporary copy. Set together with `meta`.
         22 => pub restored_until: Option<UnixMillis>,
+        /// Set for the manifest of a large object: the size of its joined segments. Needs format 3.
+        23 => pub joined_size: Option<u64>,
     }
 }
 
 impl FeedRow {
+    /// Returns the size that events show.
+    pub fn shown_size(&self) -> u64 {
+        self.joined_size.unwrap_or(self.size)
+    }
+
     pub fn version_id(&self) -> VersionId {
         VersionId::of(self.order, self.null, self.reserved_id, self.foreign_id.as_ref())
     }

@@ -27,6 +27,8 @@ record! {
         3 => pub segments: u32,
         /// Levels of manifests: 1 if no segment is a manifest.
         4 => pub depth: u32,
+        /// The bucket to which a client wrote the manifest. Segments with this name are in the manifest's present bucket.
+        5 => pub written_in: Option<BucketName>,
     }
 }
 
@@ -37,5 +39,28 @@ record! {
         /// A bucket in the namespace of the manifest's bucket.
         1 => pub bucket: BucketName,
         2 => pub prefix: ObjectKey,
+        /// Size of the joined segments in bytes when the manifest was written. A shorter object has lost segments.
+        3 => pub size: u64,
+        /// As in [`StaticManifest`].
+        4 => pub written_in: Option<BucketName>,
+    }
+}
+
+impl LargeBody {
+    /// Returns the size of the joined segments when the manifest was written.
+    pub fn joined_size(&self) -> u64 {
+        match self {
+            Self::Static(manifest) => manifest.size,
+            Self::Dynamic(place) => place.size,
+        }
+    }
+}
+
+impl SegmentPrefix {
+    /// Returns the place of the segments for a manifest that is now in the bucket `holder`.
+    #[must_use]
+    pub fn seen_from(&self, holder: &BucketName) -> Self {
+        let bucket = if self.written_in.as_ref() == Some(&self.bucket) { holder } else { &self.bucket };
+        Self { bucket: bucket.clone(), written_in: None, ..self.clone() }
     }
 }

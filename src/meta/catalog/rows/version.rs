@@ -400,6 +400,11 @@ impl VersionRow {
         self.meta.large.as_deref().filter(|_| self.kind == VersionKind::Manifest)
     }
 
+    /// Returns the size for reports. A manifest has the size that its joined segments had when it was written.
+    pub fn shown_size(&self) -> u64 {
+        self.large().map_or(self.facts.size, LargeBody::joined_size)
+    }
+
     pub fn is_marker(&self) -> bool {
         self.kind == VersionKind::DeleteMarker
     }

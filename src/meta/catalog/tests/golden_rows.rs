@@ -187,7 +187,9 @@ fn objects(golden: &mut Golden, bucket: BucketId, key: &ObjectKey, upload: Uploa
     let listed =
         StaticManifest { size: 9, own_etag: ETag::new("own"), segments: 3, depth: 2, ..StaticManifest::default() };
     let name = BucketName::parse("segments").expect("a name");
-    let prefix = SegmentPrefix { bucket: name, prefix: key.clone(), ..SegmentPrefix::default() };
+    let written_in = BucketName::parse("home").ok();
+    let listed = StaticManifest { written_in: written_in.clone(), ..listed };
+    let prefix = SegmentPrefix { bucket: name, prefix: key.clone(), size: 9, written_in, ..SegmentPrefix::default() };
     for (name, large) in
         [("static manifest", LargeBody::Static(listed)), ("dynamic manifest", LargeBody::Dynamic(prefix))]
     {

@@ -32,7 +32,7 @@ pub use compiled::Lifecycle;
 pub use filter::{Conditions, Exclusion, Scope};
 pub use headers::{MINIMUM_SIZE_HEADER, RemovalNotice};
 pub use minio::{MinioActions, ToTier};
-pub use plan::{Action, Content, Day, Plan, Standing, Step, Subject, Terms};
+pub use plan::{Action, Content, Day, Layout, Plan, Standing, Step, Subject, Terms};
 pub use read::{Grammar, unknown_destination};
 pub(crate) use read::{in_range, parse_date};
 pub use rule::{

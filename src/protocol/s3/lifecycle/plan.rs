@@ -42,6 +42,17 @@ pub struct Content<'a> {
     pub size: u64,
     pub class: StorageClass,
     pub tags: &'a [Tag],
+    pub layout: Layout,
+}
+
+/// Says where the bytes of a version are. A manifest never moves to another class, because its segments would stay.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Layout {
+    Plain,
+    /// The size is that of the joined segments.
+    StaticManifest,
+    /// The size can change at any time, so no rule with a size applies.
+    DynamicManifest,
 }
 
 /// The settings of the cluster that a plan depends on.
@@ -96,11 +107,18 @@ pub enum Action {
 impl Lifecycle {
     /// Returns the plan for `subject`. If several rules order the same action, the earliest wins, and then the first.
     pub fn plan(&self, subject: &Subject<'_>, terms: &Terms) -> Plan {
-        let Content { size, class, tags } =
-            subject.content.unwrap_or(Content { size: 0, class: StorageClass::Standard, tags: &[] });
+        let Content { size, class, tags, layout } = subject.content.unwrap_or(Content {
+            size: 0,
+            class: StorageClass::Standard,
+            tags: &[],
+            layout: Layout::Plain,
+        });
         let mut plan = Plan::default();
-        let selections =
-            || self.candidates(subject.key, tags).filter(|found| found.conditions.admit(subject.key, size, tags));
+        let selections = || {
+            self.candidates(subject.key, tags)
+                .filter(|found| found.conditions.admit(subject.key, size, tags))
+                .filter(|found| layout != Layout::DynamicManifest || !found.conditions.has_size())
+        };
         // MinIO obeys only the first count that fits a key. So "keep 10 below a/" protects from a later "keep 2".
         // It takes the object for empty when it looks for that count.
         let is_overruled = |clause: &Clause| {
@@ -120,7 +138,7 @@ impl Lifecycle {
                     && if let Action::Transition(to) = clause.action { is_large(to) } else { true }
             });
             let to_tiers = selection.actions.to_tiers.iter().filter(|clause| subject.is(clause.target));
-            let can_move = |to| subject.content.is_some() && coldness(to) > coldness(class);
+            let can_move = |to| subject.content.is_some() && layout == Layout::Plain && coldness(to) > coldness(class);
             for clause in own.chain(to_tiers.filter_map(|clause| terms.resolve(clause, class))) {
                 let earliest = match clause.action {
                     Action::Expire | Action::Remove | Action::RemoveAll | Action::Abort => &mut plan.removal,

@@ -78,6 +78,8 @@ pub struct ObjectRead {
     pub ranges: Vec<RequestRange>,
     /// Whether a manifest is read itself, in place of its segments.
     pub keeps_manifest: bool,
+    /// Whether a HEAD describes a dynamic large object that has lost segments. Swift's clients ask before they delete.
+    pub accepts_missing_segments: bool,
     /// Whether the output has the object's facts.
     pub shows_facts: bool,
     pub(crate) dialect: Dialect,
@@ -102,6 +104,7 @@ impl ObjectRead {
             process: process(request)?,
             ranges: Vec::new(),
             keeps_manifest: false,
+            accepts_missing_segments: false,
             shows_facts: false,
             dialect: request.dialect(),
             style: ReadStyle::parse(request)?,

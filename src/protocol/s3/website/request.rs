@@ -147,6 +147,7 @@ impl<'a> PageRequest<'a> {
             overrides: ResponseOverrides::default(),
             ranges: Vec::new(),
             keeps_manifest: false,
+            accepts_missing_segments: false,
             shows_facts: false,
             checksum_mode: ChecksumMode::Off,
             customer_key: None,

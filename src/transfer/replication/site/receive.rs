@@ -247,7 +247,9 @@ impl Delivery<'_> {
         let name = VersionName { key: item.key.clone(), order: item.state.order };
         let received = self.visit.receive(&name, &item, item.class(), sealing, body).await?;
         replacements.encryption = replacements.encryption.or_else(|| received.added_encryption());
-        replacements.retention = defaults.retention.map(|rule| rule.starting_at(site.context.clock.wall()));
+        // The lock of a manifest would not protect its segments, so its replica claims none.
+        let retention = defaults.retention.filter(|_| item.state.meta.large.is_none());
+        replacements.retention = retention.map(|rule| rule.starting_at(site.context.clock.wall()));
         let version = ArrivingVersion { state: item.state.clone(), replacements };
         let mut arrival = self.arrival(name.key.clone());
         // `admit` skips the ACL check for a new replica whose owner is unknown here, because such a replica's ACL

@@ -42,6 +42,7 @@ impl AuthorisedBucket<WhenFound> {
 /// Returns whether a version could be restored, and has no finished restore at `now`.
 fn lacks_restore(version: &VersionRow, now: UnixMillis) -> bool {
     version.meta.symlink_target.is_none()
+        && version.large().is_none()
         && version.restore().is_none_or(|state| state.is_void(now) || state.is_ongoing(now))
 }
 

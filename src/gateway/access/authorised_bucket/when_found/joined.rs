@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cairn_catalog::query::BodyRange;
-use cairn_catalog::rows::{BodyFacts, EncryptionMode, LargeBody};
+use cairn_catalog::rows::{BodyFacts, EncryptionMode, LargeBody, SegmentPrefix};
 use cairn_encryption::SealingKey;
 use cairn_objects::{ForeignBody, OpenVersion, StreamError};
 use cairn_runtime::boxed;
@@ -24,8 +24,8 @@ use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use tokio::sync::OnceCell;
 
 use super::segments::{NamedBy, SegmentFinder, SegmentList, invalid_segment, memory_of};
-use super::{Admitted, AuthorisedBucket, Retrieval, WhenFound};
-use crate::limits::{JOINED_BYTES_MAX, JOINED_SEGMENTS_MAX, MANIFEST_DEPTH_MAX};
+use super::{Admitted, AuthorisedBucket, WhenFound};
+use crate::limits::{ANSWER_PIECE_BYTES, JOINED_BYTES_MAX, JOINED_SEGMENTS_MAX, MANIFEST_DEPTH_MAX};
 use crate::request::CallFailure;
 use crate::steps::encryption::unlocked;
 
@@ -64,15 +64,19 @@ struct Nesting {
 impl AuthorisedBucket<WhenFound> {
     /// Replaces the body of an admitted manifest by its segments.
     #[boxed]
-    pub(super) async fn join(&self, admitted: Admitted) -> Result<Admitted, S3Error> {
+    pub(super) async fn join(&self, admitted: Admitted, body: &BodyRange) -> Result<Admitted, S3Error> {
         let finder = self.segment_finder();
         let version = admitted.version();
         let (size, etag, list) = match version.large() {
             None => return Ok(admitted),
             Some(LargeBody::Static(manifest)) => (Some(manifest.size), version.facts.etag.clone(), None),
             Some(LargeBody::Dynamic(place)) => {
-                let list = finder.list(place).await?;
-                (joined_size(&list.segments), joined_etag(&list.segments), Some(Arc::new(list)))
+                let list = self.list_all(&finder, &place.seen_from(self.name()), body).await?;
+                (
+                    joined_size(&list.segments).map(|size| size.max(place.size)),
+                    joined_etag(&list.segments),
+                    Some(Arc::new(list)),
+                )
             }
         };
         let size = size.filter(|size| *size <= JOINED_BYTES_MAX);
@@ -92,7 +96,39 @@ impl AuthorisedBucket<WhenFound> {
         let facts = BodyFacts { size, etag, ..BodyFacts::default() };
         let found = admitted.found.with_body(facts, Arc::new(joined.clone()));
         // Each segment is billed in its own class.
-        Ok(Admitted { found, link: admitted.link, retrieval: Retrieval::default(), joined: Some(joined) })
+        Ok(Admitted { link: admitted.link, joined: Some(joined), ..Admitted::new(found) })
+    }
+
+    /// Lets the next lookup find a dynamic large object that has lost segments. Only for a request that reads no bytes.
+    pub(crate) fn accept_missing_segments(&mut self) {
+        self.object_check.accepts_missing_segments = true;
+    }
+
+    /// Lists the segments of a dynamic manifest. Fails if they have fewer bytes than when the manifest was written.
+    async fn list_all(
+        &self,
+        finder: &SegmentFinder,
+        place: &SegmentPrefix,
+        body: &BodyRange,
+    ) -> Result<SegmentList, S3Error> {
+        let is_lenient = self.object_check.accepts_missing_segments && matches!(body, BodyRange::Nothing);
+        let list = match finder.list(place).await {
+            Ok(list) => list,
+            Err(error) if error.code == S3ErrorCode::NoSuchKey && place.size > 0 => SegmentList::default(),
+            Err(error) if error.code == S3ErrorCode::InvalidSegment && is_lenient => SegmentList::default(),
+            Err(error) => {
+                finder.log_refusal(&place.bucket, &place.prefix, body, &error).await;
+                return Err(error);
+            }
+        };
+        match joined_size(&list.segments) {
+            Some(size) if size < place.size && !is_lenient => Err(invalid_segment(format!(
+                "The segments under /{}/{} have {size} of this object's {} bytes. Upload the missing segments, or PUT \
+                 the manifest again.",
+                place.bucket, place.prefix, place.size
+            ))),
+            Some(_) | None => Ok(list),
+        }
     }
 }
 
@@ -127,19 +163,9 @@ impl Joined {
     }
 
     async fn read_manifest(&self) -> Result<Arc<SegmentList>, S3Error> {
-        let Shared { finder, manifest, size, keys, .. } = &*self.0;
-        let damaged = || invalid_segment("The manifest of this large object cannot be understood.".to_owned());
-        if manifest.size() > MANIFEST_BYTES_MAX as u64 {
-            return Err(damaged());
-        }
-        // The bytes, their JSON values and the list exist at the same time.
-        let _while_parsing = finder.hold(3 * manifest.size())?;
+        let Shared { finder, manifest, keys, .. } = &*self.0;
         let key = keys.get().and_then(|keys| keys.of_manifest.clone());
-        let pieces = manifest.clone().unlocked(key).map_err(failed)?.stream(0..manifest.size());
-        let json = pieces.map_ok(Vec::from).try_concat().await.map_err(failed)?;
-        let segments = parse_stored(&json).filter(|list| joined_size(list) == Some(*size)).ok_or_else(damaged)?;
-        let permits = finder.hold(memory_of(&segments))?.into_iter().collect();
-        Ok(Arc::new(SegmentList { segments, permits }))
+        read_list(finder, manifest.clone().unlocked(key).map_err(failed)?).await.map(Arc::new)
     }
 
     fn stream(&self, range: Range<u64>, outer: Nesting) -> Pieces {
@@ -149,10 +175,7 @@ impl Joined {
             let nesting = outer.enter(list.segments.len())?;
             let cuts = cuts(&list.segments, &range);
             let open = move |(index, bytes): (usize, Range<u64>)| match &list.segments[index] {
-                Segment::Data(data) => {
-                    let piece = data.slice(bytes.start as usize..bytes.end as usize);
-                    stream::once(future::ok(piece)).boxed()
-                }
+                Segment::Data(data) => copied_pieces(data, bytes, Arc::clone(&list)).map(Ok).boxed(),
                 Segment::Object(object) => {
                     this.clone().open(object.clone(), bytes, nesting.clone()).try_flatten_stream().boxed()
                 }
@@ -189,7 +212,11 @@ impl Joined {
         let mut exchange = finder.exchange.clone();
         exchange.renew_deadline();
         let found = unlocked(&exchange, found, customer.filter(|_| needs_customer)).await?;
-        found.check_readable().map_err(failed)?;
+        found.check_readable().map_err(|error| {
+            let mut error = failed(error);
+            error.message = format!("The segment {} is archived. Restore each segment first.", segment.path()).into();
+            error
+        })?;
         if let Some(inner) = found.joined() {
             return Ok(inner.stream(bytes, nesting));
         }
@@ -221,6 +248,43 @@ impl Nesting {
         }
         Ok(Self { depth: self.depth + 1, ..self })
     }
+}
+
+/// Reads the segments that an unlocked static manifest names, as seen from its present bucket.
+pub(super) async fn read_list(finder: &SegmentFinder, manifest: OpenVersion) -> Result<SegmentList, S3Error> {
+    let damaged = || invalid_segment("The manifest of this large object cannot be understood.".to_owned());
+    let Some(LargeBody::Static(row)) = manifest.version().large() else { return Err(damaged()) };
+    if manifest.size() > MANIFEST_BYTES_MAX as u64 {
+        return Err(damaged());
+    }
+    // The bytes, their JSON values and the list exist at the same time.
+    let _while_parsing = finder.hold(3 * manifest.size())?;
+    let json = manifest.stream(0..manifest.size()).map_ok(Vec::from).try_concat().await.map_err(failed)?;
+    let mut segments = parse_stored(&json).filter(|list| joined_size(list) == Some(row.size)).ok_or_else(damaged)?;
+    for segment in &mut segments {
+        if let Segment::Object(object) = segment
+            && row.written_in.as_ref() == Some(&object.bucket)
+        {
+            object.bucket = finder.home().clone();
+        }
+    }
+    let permits = finder.hold(memory_of(&segments))?.into_iter().collect();
+    Ok(SegmentList { segments, permits })
+}
+
+/// Streams `range` of `data`, and keeps `permit` until the end. Each piece is a copy, because a slice in the queue of a
+/// stalled connection would keep all of `data` in memory after the permit is gone.
+pub(super) fn copied_pieces<P: Send + 'static>(
+    data: &Bytes,
+    range: Range<u64>,
+    permit: P,
+) -> BoxStream<'static, Bytes> {
+    let rest = data.slice(range.start as usize..range.end as usize);
+    let next = |(mut rest, permit): (Bytes, P)| {
+        let piece = Bytes::copy_from_slice(&rest.split_to(ANSWER_PIECE_BYTES.min(rest.len())));
+        future::ready((!piece.is_empty()).then_some((piece, (rest, permit))))
+    };
+    stream::unfold((rest, permit), next).boxed()
 }
 
 /// Returns the message for a large object that passes the limits on nesting.

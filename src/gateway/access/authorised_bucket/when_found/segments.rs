@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cairn_catalog::query::{BodyRange, ListPosition, ListedObject};
 use cairn_catalog::rows::{LargeBody, SegmentPrefix, VersionKind};
 use cairn_dialects::Reach;
-use cairn_model::buckets::{Bucket, Freshness, QualifiedName};
+use cairn_model::buckets::{Bucket, Freshness, Moment, QualifiedName};
 use cairn_objects::ListRequest;
 use cairn_policy::Action;
 use cairn_runtime::boxed;
@@ -21,8 +21,8 @@ use cairn_s3::large_object::{ObjectSegment, Segment, without_part_count};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketName, ObjectKey};
 
-use super::{Admitted, AuthorisedBucket, ObjectCheck, Symlinks, WhenFound};
-use crate::access::authorised_bucket::{BeforeServing, BucketRequirements, retry_on_change};
+use super::{Admitted, AuthorisedBucket, ObjectCheck, Symlinks, WhenFound, indirect_read};
+use crate::access::authorised_bucket::{BeforeServing, BucketRequirements, look_up, retry_on_change};
 use crate::access::right::{READ, Right, RightTarget, ServedIn};
 use crate::limits::{DYNAMIC_SEGMENTS_MAX, SEGMENT_LIST_BYTES_UNCOUNTED};
 use crate::request::Exchange;
@@ -54,6 +54,8 @@ pub(crate) enum NamedBy {
     StaticManifest,
     /// The segment is what the listing has shown. So a dynamic manifest has only its own bytes.
     Listing,
+    /// A link is followed, and a manifest is returned itself, so that the writer's rights on its contents can be checked.
+    Writer,
 }
 
 impl<C: ObjectCheck> AuthorisedBucket<C> {
@@ -80,6 +82,38 @@ impl SegmentFinder {
         named_by: NamedBy,
         body: BodyRange,
     ) -> Result<Admitted, S3Error> {
+        let found = self.try_find(name, key, named_by, body.clone()).await;
+        if let Err(error) = &found {
+            self.log_refusal(name, key, &body, error).await;
+        }
+        found
+    }
+
+    /// Writes a line into the access log of the segments' bucket, if `error` denies access to `key` there.
+    pub(super) async fn log_refusal(&self, name: &BucketName, key: &ObjectKey, body: &BodyRange, error: &S3Error) {
+        if error.code != S3ErrorCode::AccessDenied {
+            return;
+        }
+        let mut exchange = self.exchange.clone();
+        exchange.renew_deadline();
+        let name = QualifiedName { namespace: self.namespace.clone(), name: name.clone() };
+        if let Ok(bucket) = look_up(&exchange, &name, Moment::ANY_CACHED).await {
+            exchange.begin_line(&bucket, indirect_read(body), key).end(&bucket, Err(error));
+        }
+    }
+
+    /// Returns the name of the manifest's bucket.
+    pub(super) fn home(&self) -> &BucketName {
+        &self.home.access.name
+    }
+
+    async fn try_find(
+        &self,
+        name: &BucketName,
+        key: &ObjectKey,
+        named_by: NamedBy,
+        body: BodyRange,
+    ) -> Result<Admitted, S3Error> {
         // A style lifts the protection of originals only in its own bucket.
         let is_through_style = self.is_through_style && *name == self.home.access.name;
         let right = Right { is_through_style, ..Right::on_version(READ, key, None) };
@@ -88,16 +122,14 @@ impl SegmentFinder {
         let symlinks = match named_by {
             NamedBy::StaticManifest => Symlinks::Follow,
             NamedBy::Listing => Symlinks::Keep,
+            NamedBy::Writer => Symlinks::FollowToManifest,
         };
         let found = bucket.find_with(symlinks, key, None, body).await?;
         self.require_same_owner(&bucket)?;
-        match found.version().large() {
-            Some(LargeBody::Static(_)) if named_by == NamedBy::Listing => bucket.join(found).await,
-            _ => Ok(found),
-        }
+        Ok(found)
     }
 
-    /// Lists the segments of a dynamic large object.
+    /// Lists the segments of a dynamic large object. `place` must be [seen from](SegmentPrefix::seen_from) its bucket.
     ///
     /// # Errors
     /// `AccessDenied`; `NoSuchKey` if the segments' bucket is missing; `InvalidSegment`; `SlowDown`.
@@ -179,13 +211,13 @@ impl SegmentFinder {
 
 fn listed_segment(bucket: &BucketName, listed: ListedObject) -> Result<Segment, S3Error> {
     let ListedObject { key, summary, .. } = listed;
-    if summary.kind == VersionKind::Symlink {
-        return Err(invalid_segment(format!("/{bucket}/{key} is a symlink, and cannot be a dynamic segment.")));
+    // These stand for objects outside the prefix, on which the writer's rights were never checked.
+    if summary.kind == VersionKind::Symlink || matches!(summary.large.as_deref(), Some(LargeBody::Static(_))) {
+        let message =
+            format!("/{bucket}/{key} is a symlink or a static large object, and cannot be a dynamic segment.");
+        return Err(invalid_segment(message));
     }
-    let size = match summary.large.as_deref() {
-        Some(LargeBody::Static(manifest)) => manifest.size,
-        Some(LargeBody::Dynamic(_)) | None => summary.size,
-    };
+    let size = summary.size;
     let hash = without_part_count(&summary.etag).to_owned();
     Ok(Segment::Object(ObjectSegment { bucket: bucket.clone(), key, hash, size, ..ObjectSegment::default() }))
 }

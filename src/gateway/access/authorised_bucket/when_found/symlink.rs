@@ -49,7 +49,7 @@ impl AuthorisedBucket<WhenFound> {
         bucket.log_read(&target, None, &body, found.as_ref());
         match found {
             Ok(found) if found.version().meta.symlink_target.is_some() => Err(S3ErrorCode::InvalidTargetType.into()),
-            Ok(found) => Ok(Admitted { found, link: Some(link), retrieval: super::Retrieval::default(), joined: None }),
+            Ok(found) => Ok(Admitted { link: Some(link), ..Admitted::new(found) }),
             Err(error) if error.code == S3ErrorCode::NoSuchKey => {
                 let exact = S3ErrorCode::SymlinkTargetNotExist;
                 Err(S3Error::with_message(S3ErrorCode::NoSuchKey, exact.message()).in_oss(exact))

@@ -24,7 +24,12 @@ fn time(text: &str) -> UnixMillis {
 fn days_end_at_the_next_midnight() {
     let mut rule = expiry(&json!({}), 3);
     rule["Transitions"] = json!([{"Days": 0, "StorageClass": "GLACIER"}]);
-    let content = Some(Content { size: 1 << 20, class: StorageClass::Standard, tags: &[] });
+    let content = Some(Content {
+        size: 1 << 20,
+        class: StorageClass::Standard,
+        tags: &[],
+        layout: crate::lifecycle::Layout::Plain,
+    });
     let subject = Subject { key: "k", standing: Standing::Current, since: time("2014-01-15T10:30:00Z"), content };
     let plan = compiled([rule]).plan(&subject, &Terms::default());
     let due = |now| plan.due(time(now)).map(|step| step.action);

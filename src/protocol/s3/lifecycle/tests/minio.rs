@@ -7,7 +7,8 @@ use crate::lifecycle::{Action, Content, Grammar, Lifecycle, LifecycleConfigurati
 
 const DAY: u64 = 86_400_000;
 const SINCE: u64 = 1_000;
-const SMALL: Content<'static> = Content { size: 1, class: StorageClass::Standard, tags: &[] };
+const SMALL: Content<'static> =
+    Content { size: 1, class: StorageClass::Standard, tags: &[], layout: crate::lifecycle::Layout::Plain };
 
 fn document(rules: &[&str]) -> String {
     let rules: Vec<_> = rules.iter().map(|rule| format!("<Rule><Status>Enabled</Status>{rule}</Rule>")).collect();
