@@ -185,12 +185,13 @@ impl View {
 }
 
 fn summary(id: &str, link: &Link) -> Value {
+    let listing = if link.may_list { Listing::ListObjects } else { Listing::Deny };
     json!({
         "id": id,
         "name": link.name,
         "objectName": Some(&link.object).filter(|object| !object.is_empty()),
         "accessType": link.access_type(),
-        "bucketListingAction": link.is_prefix.then_some(if link.may_list { Listing::ListObjects } else { Listing::Deny }),
+        "bucketListingAction": link.is_prefix.then_some(listing),
         "timeCreated": link.created.to_string(),
         "timeExpires": link.expires.to_string(),
     })

@@ -221,7 +221,7 @@ enum Listed {
 
 /// Combines `start` and `startAfter` into S3's marker, which is exclusive.
 ///
-/// S3 skips the folder `logs/` if the marker is `logs/b`. OCI lists that folder if it has a later name, such as `logs/c`.
+/// S3 skips the folder `logs/` if the marker is `logs/b`. OCI lists that folder if it has a later name: `logs/c`.
 /// The marker then moves in front of the folder.
 async fn first_marker(
     request: &Request<'_>,
