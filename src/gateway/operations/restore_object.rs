@@ -58,7 +58,7 @@ impl Serve for RestoreObject {
             let error = S3Error::with_message(S3ErrorCode::InvalidObjectState, message);
             return Err(error.in_oss(S3ErrorCode::OperationNotSupported));
         }
-        // A manifest that has reached an archive must come back like any object, or nobody could read its segments' names.
+        // A manifest that has reached an archive must come back like any object, or it would stay unreadable.
         if let Some(large) = version.large()
             && !version.body.tier().is_some_and(|place| place.archive)
         {

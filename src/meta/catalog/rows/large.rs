@@ -27,7 +27,7 @@ record! {
         3 => pub segments: u32,
         /// Levels of manifests: 1 if no segment is a manifest.
         4 => pub depth: u32,
-        /// The bucket to which a client wrote the manifest. Segments with this name are in the manifest's present bucket.
+        /// The bucket to which a client wrote the manifest. In a segment, that name means the present bucket.
         5 => pub written_in: Option<BucketName>,
     }
 }

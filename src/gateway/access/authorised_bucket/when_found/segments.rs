@@ -54,7 +54,7 @@ pub(crate) enum NamedBy {
     StaticManifest,
     /// The segment is what the listing has shown. So a dynamic manifest has only its own bytes.
     Listing,
-    /// A link is followed, and a manifest is returned itself, so that the writer's rights on its contents can be checked.
+    /// A link is followed. A manifest is returned itself, to check a writer's rights on its contents.
     Writer,
 }
 

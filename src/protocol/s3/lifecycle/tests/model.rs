@@ -213,7 +213,8 @@ proptest! {
             prop_assert!(prefixes.is_sorted_by(|before, after| before < after && !after.starts_with(before)));
         }
         for (key, since, size, class, tags) in objects {
-            for subject in subjects(&key, UnixMillis(since), Content { size, class, tags: &tags, layout: crate::lifecycle::Layout::Plain }) {
+            let content = Content { size, class, tags: &tags, layout: crate::lifecycle::Layout::Plain };
+            for subject in subjects(&key, UnixMillis(since), content) {
                 let (plan, steps) = (lifecycle.plan(&subject, &terms), naive_steps(&all, &subject, &terms));
                 let moves = |step: &Step| matches!(step.action, Action::Transition(_));
                 let first = steps.iter().map(|step| step.at).min();

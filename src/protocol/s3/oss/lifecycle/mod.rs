@@ -155,7 +155,12 @@ mod tests {
     #[test]
     fn an_object_written_at_the_date_itself_is_not_created_before_it() {
         let rules = Lifecycle::new(&LifecycleConfiguration::from_stored(STORED.as_bytes()).expect("valid rules"));
-        let content = Some(Content { size: 1, class: StorageClass::Standard, tags: &[], layout: crate::lifecycle::Layout::Plain });
+        let content = Some(Content {
+            size: 1,
+            class: StorageClass::Standard,
+            tags: &[],
+            layout: crate::lifecycle::Layout::Plain,
+        });
         let expiry = |since| {
             let subject = Subject { key: "k", standing: Standing::Current, since: UnixMillis(since), content };
             rules.notice(&subject).map(|notice| notice.date.0)
