@@ -123,6 +123,9 @@ pub(crate) fn describe_for_console(
     if stored.kind == VersionKind::Symlink {
         headers.insert("x-cairn-symlink", HeaderValue::from_static("true"));
     }
+    if stored.kind == VersionKind::Manifest {
+        headers.insert("x-cairn-manifest", HeaderValue::from_static("true"));
+    }
     // The copy of a symlink holds the bytes of its target.
     if stays_private(bucket, stored) || stays_private(bucket, found.version()) {
         headers.insert("x-cairn-stays-private", HeaderValue::from_static("true"));

@@ -4,6 +4,7 @@ import json
 import re
 import uuid
 
+import pytest
 from playwright.sync_api import expect
 
 from harness.accounts import admin_cli, random_name
@@ -13,6 +14,7 @@ from harness.console_objects import downloaded, enable_versioning, folder_view, 
 from harness.console_selection import select, template_user, unzipped
 from harness.identity import Tenant, allow, deny
 from harness.oss_clients import oss_bucket
+from harness.swift import sign_in
 from harness.tiers import fill_bucket, names_in, objects_in
 
 
@@ -57,6 +59,29 @@ def test_files_folders_and_versions_are_downloaded_as_one_zip_file(store, tenant
     console.sees("2 objects")
     console.click("Download")
     console.sees("The download has not begun")
+
+
+@pytest.mark.parametrize("kind", ["static", "dynamic"])
+def test_a_folder_with_a_large_object_is_copied_but_not_moved(dialects, tenant, visit, kind):
+    swift, bucket = sign_in(dialects, tenant.account), tenant.bucket
+    swift.store(f"{bucket}/d/a-part/0", b"bytes")
+    if kind == "static":
+        swift.put_static(f"{bucket}/d/large", [f"{bucket}/d/a-part/0"]).expect(201)
+    else:
+        swift.put_dynamic(f"{bucket}/d/large", f"{bucket}/d/a-part/").expect(201)
+    before = objects_in(tenant.s3, bucket)
+    console = visit(dialects, folder_view(bucket), tenant.account)
+    select(console, "d/")
+    move(console, "Move", "new")
+    console.sees("Nothing was moved, because d/large is a large object")
+    assert objects_in(tenant.s3, bucket) == before
+
+    console.page.reload()
+    select(console, "d/")
+    move(console, "Copy", "new")
+    console.sees("Copied 2 items")
+    swift.delete(f"{bucket}/d/a-part/0").expect(204)
+    assert swift.get(f"{bucket}/new/d/large").expect(200).body == b"bytes"
 
 
 def test_a_ticket_covers_exactly_one_selection_that_no_url_could_hold(store, tenant):

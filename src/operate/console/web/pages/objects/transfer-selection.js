@@ -14,6 +14,7 @@ import { Selection } from "./selection.js";
 import { isSameBucket, KeyTaken } from "./transfer.js";
 import { ORIGINALS_STAY, originalsStayNotice, WAYS } from "./transfer-dialogs.js";
 import { confirmExposure } from "./transfer-exposure.js";
+import { refuseManifests } from "./transfer-manifests.js";
 
 /** @typedef {{bucket: string, prefix: string}} Folder */
 /**
@@ -111,8 +112,9 @@ function checkTarget({ selection, target }) {
 async function carryOut({ verb, selection, target, mayReplace, finish }) {
   const { run, doing, done } = WAYS[verb];
   const { bucket } = selection;
-  const isComplete = await new Batch(done).run(doing, (batch) =>
-    selection.each(batch, async (entry) => {
+  const isComplete = await new Batch(done).run(doing, async (batch) => {
+    if (verb !== "Copy") await refuseManifests(selection, batch);
+    await selection.each(batch, async (entry) => {
       const { key, versionId, etag, size, isOld } = entry;
       const to = { bucket: target.bucket, key: target.prefix + selection.pathOf(entry) };
       // The top of a bucket needs no object that marks it as a folder.
@@ -138,8 +140,8 @@ async function carryOut({ verb, selection, target, mayReplace, finish }) {
         if (!(isFolderMark && error instanceof KeyTaken)) throw error;
         if (verb !== "Copy") await removeEntry(bucket, entry);
       }
-    }),
-  );
+    });
+  });
   if (isComplete) await finish?.();
   return isComplete;
 }
