@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness.accounts import new_account, random_name
 from harness.compartments import compartment, within
 from harness.identity import allow, deny
+from harness.oci import bucket_path, oci_caller
 from harness.regions import wait_for_object
 from harness.swift import sign_in
 from harness.waiting import wait_until
@@ -31,6 +32,31 @@ def test_closing_a_container_keeps_the_grants_to_accounts(dialects, tenant, swif
     for acl in (".r:*,.rlistings", ""):
         swift.post(tenant.bucket, {READ: acl}).expect(204)
     assert tenant.s3.get_bucket_acl(Bucket=tenant.bucket)["Grants"] == before
+
+
+def test_a_bucket_that_is_open_through_s3_never_shows_as_private(dialects, tenant, swift):
+    oci = oci_caller(dialects, tenant.account)
+    path = bucket_path(oci.namespace(), tenant.bucket)
+
+    def shown():
+        return oci.call("GET", path).expect(200).json()["publicAccessType"]
+
+    tenant.s3.put_bucket_acl(Bucket=tenant.bucket, ACL="public-read-write")
+    assert (shown(), swift.head(tenant.bucket).header(READ)) == ("ObjectRead", ".r:*,.rlistings")
+    swift.post(tenant.bucket, {READ: ""}).expect(204)
+    assert len(tenant.s3.get_bucket_acl(Bucket=tenant.bucket)["Grants"]) == 1
+    assert shown() == "NoPublicAccess"
+
+    tenant.set_bucket_policy(allow("s3:GetObject", tenant.objects, Principal="*"))
+    assert shown() == "ObjectRead"
+    assert b"policy" in swift.post(tenant.bucket, {READ: "", COLOUR: "red"}).expect(409).body
+    oci.call("POST", path, {"publicAccessType": "NoPublicAccess", "metadata": {"colour": "red"}}).expect(409)
+    assert swift.head(tenant.bucket).with_prefix("x-container-meta-") == {}
+    tenant.s3.put_public_access_block(
+        Bucket=tenant.bucket, PublicAccessBlockConfiguration={"RestrictPublicBuckets": True}
+    )
+    assert shown() == "NoPublicAccess"
+    swift.post(tenant.bucket, {READ: ""}).expect(204)
 
 
 def test_a_reader_sees_only_the_settings_that_it_may_read(dialects, tenant, swift):

@@ -2,22 +2,30 @@
 
 use bytes::Bytes;
 use cairn_policy::{Acl, BucketAccess};
-use cairn_s3::S3Error;
 use cairn_s3::acl::ReplacementAcl;
 use cairn_s3::operation::PublicAccess;
+use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::{CannedAcl, Grant, Grantee, Group, OssAcl, Permission};
 
 use crate::access::AuthorisedBucket;
 use crate::steps::acl::{ResolvedAcl, acl_error};
 
-/// Returns the access that is in effect. S3's `public-read` opens only the listing, and counts as private here.
+/// Returns the nearest step to the access that is in effect. A bucket that is open in any way never counts as private.
 pub(crate) fn in_effect(bucket: &BucketAccess) -> PublicAccess {
-    let opens_listing = |acl: &Acl| acl.grants(&Grantee::Group(Group::AllUsers), Permission::Read);
-    match (bucket.opens_objects(Permission::Read), bucket.acl.as_ref().is_some_and(opens_listing)) {
-        (false, _) => PublicAccess::Private,
-        (true, false) => PublicAccess::Objects,
-        (true, true) => PublicAccess::ObjectsAndListing,
+    let listers = [Group::AllUsers, Group::AuthenticatedUsers];
+    let opens_listing = |acl: &Acl| listers.iter().any(|group| acl.grants(&Grantee::Group(*group), Permission::Read));
+    if !bucket.exposure().is_public() {
+        PublicAccess::Private
+    } else if is_open_by_policy(bucket) || bucket.acl.as_ref().is_some_and(opens_listing) {
+        PublicAccess::ObjectsAndListing
+    } else {
+        PublicAccess::Objects
     }
+}
+
+fn is_open_by_policy(bucket: &BucketAccess) -> bool {
+    !bucket.public_access_block.restrict_public_buckets
+        && bucket.policy.as_ref().is_some_and(|policy| policy.is_public())
 }
 
 /// Returns the ACL that policy conditions see for `wanted`.
@@ -34,6 +42,10 @@ pub(crate) async fn acl_to_store(bucket: &AuthorisedBucket, wanted: PublicAccess
     if wanted != PublicAccess::Private {
         let public = ResolvedAcl::of_change(bucket.exchange(), ReplacementAcl::Oss(OssAcl::PublicRead)).await?;
         public.require_format_of_copy(bucket.exchange(), &access.owner).await?;
+    } else if is_open_by_policy(access) {
+        let message =
+            "The bucket's policy keeps it public. First change or delete that policy, through S3 or the console.";
+        return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
     } else if !access.acl.as_ref().is_some_and(Acl::is_public) {
         // This succeeds also in a bucket that has ACLs switched off.
         return Ok(bucket.configuration().settings.acl.clone());
