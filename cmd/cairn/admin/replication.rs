@@ -390,6 +390,9 @@ fn direction_text(VerifiedDirection { direction, tally, left_out }: &VerifiedDir
     if tally.unread_different_bodies > 0 {
         text += &format!("not compared: {}\n", explain_different_bodies(tally.unread_different_bodies));
     }
+    if let Some(manifests) = &tally.manifests {
+        text += &format!("not tested: {}\n", printable(&manifests.words()));
+    }
     let row = |difference: &Difference| {
         let remark = if difference.repaired { "repaired" } else { difference.reason.as_deref().unwrap_or_default() };
         [&difference.key, &difference.version_id, difference.kind.words(), remark].map(printable)

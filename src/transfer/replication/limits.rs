@@ -219,6 +219,9 @@ pub const UNEQUAL_VERSIONS_NAMED_MAX: u64 = 1_000;
 /// A comparison lists at most this many intended differences by name. A bucket whose deletes are not replicated can
 /// have millions of them.
 pub const NOTED_VERSIONS_NAMED_MAX: u64 = 100;
+
+/// A comparison names at most this many buckets with segments of large objects, so that its message stays readable.
+pub(crate) const SEGMENT_BUCKETS_NAMED_MAX: usize = 20;
 /// A background comparison pauses as long as the delivery of new writes lags by this time or more.
 pub const MEND_YIELD_LAG: std::time::Duration = std::time::Duration::from_secs(1);
 /// Length of one such pause.

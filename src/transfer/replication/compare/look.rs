@@ -11,7 +11,7 @@ use cairn_types::UnixMillis;
 
 use super::scan::Candidate;
 use super::verdict::{Evidence, Judgement};
-use super::{Comparison, DifferenceKind, deadline};
+use super::{Comparison, DifferenceKind, Manifests, deadline};
 use crate::ship::Shipper;
 use crate::site::SiteError;
 use crate::site::delivery::{Cursors, LastChange, Tracked};
@@ -29,6 +29,8 @@ pub(super) struct Finding {
     pub(super) is_repaired: bool,
     /// Whether a removal that stays local makes the two buckets answer a plain GET of the key differently.
     pub(super) changes_latest: bool,
+    /// Set if the source's version is the manifest of a large object.
+    pub(super) manifest: Option<Manifests>,
 }
 
 /// What the destination says about the replicas that its clients have changed or removed.
@@ -93,7 +95,12 @@ impl Comparison {
                 LastChange::Failed { reason, .. } => Some(reason.clone()),
                 LastChange::Ahead | LastChange::SetAside | LastChange::Passed => None,
             };
+            let large = match &own.state {
+                Exported::Version(version) => version.row.large(),
+                Exported::Removed(_) | Exported::Absent => None,
+            };
             Finding {
+                manifest: large.map(|large| Manifests::of(large, &source.address.name)),
                 verdict: evidence.verdict(),
                 doubted: evidence.doubted_delivery(self.loss).filter(|_| own.delivery == LastChange::Ahead),
                 candidate,

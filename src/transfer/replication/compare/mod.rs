@@ -26,6 +26,7 @@ mod background;
 mod bodies;
 mod janitor;
 mod look;
+mod manifests;
 mod originals;
 mod remote;
 mod removals;
@@ -46,6 +47,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::background::{is_due, mend_route};
 pub use self::janitor::{JanitorJob, run_janitor};
+pub use self::manifests::Manifests;
 pub use self::originals::{LostOriginals, count_lost_originals};
 pub use self::removals::compare_replicas;
 use self::scan::{Candidate, Stretch};
@@ -324,6 +326,9 @@ impl Comparison {
         }
         self.find_changed_latest(&mut findings, &hidden, &progress.cursor()).await?;
         if self.options.deep {
+            for finding in &findings {
+                Manifests::add(&mut progress.tally.manifests, finding.manifest.as_ref());
+            }
             let bodies = self.compare_bodies(&findings).await?;
             findings.extend(bodies);
         }

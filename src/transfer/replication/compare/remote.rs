@@ -18,7 +18,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::look::Finding;
 use super::scan::Candidate;
 use super::verdict::{Judgement, Loss, Remedy};
-use super::{Comparison, DifferenceKind, Progress, deadline};
+use super::{Comparison, DifferenceKind, Manifests, Progress, deadline};
 use crate::coverage::count_skipped_replicas;
 use crate::limits::{
     BATCH_CHANGES_MAX, COMPARED_BYTES_AT_ONCE, COMPARISON_STEP, NEWS_PAUSE, REMOTE_KEYS_PER_BATCH,
@@ -75,6 +75,9 @@ impl Comparison {
                 .last()
                 .filter(|_| rest.peek().is_some())
                 .map_or_else(|| end.clone(), |last| VersionCursor::after_key(last));
+            for large in keys.iter().flat_map(|key| &step.keys[*key].versions).filter_map(VersionRow::large) {
+                Manifests::add(&mut progress.tally.manifests, Some(&Manifests::of(large, &source.address.name)));
+            }
             let examined = step.examine(keys, &listing).await?;
             let findings = step.judge(examined.deviations).await?;
             let skipped =
@@ -319,5 +322,14 @@ fn finding_of(deviation: &Deviation, Tracked { state, delivery, .. }: Tracked, l
         _ => reason,
     };
     let candidate = Candidate { name, id, size, is_marker: false, is_at_source, is_alike: false };
-    Finding { candidate, verdict, delivery, doubted: None, reason, is_repaired: false, changes_latest: false }
+    Finding {
+        candidate,
+        verdict,
+        delivery,
+        doubted: None,
+        reason,
+        is_repaired: false,
+        changes_latest: false,
+        manifest: None,
+    }
 }

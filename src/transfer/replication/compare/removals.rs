@@ -240,7 +240,16 @@ fn removal_finding(route: &ReplicationRoute, ListedRemoval { name, row, .. }: Li
 fn finding(name: VersionName, id: VersionId, verdict: Judgement) -> Finding {
     let candidate = Candidate { name, id, size: 0, is_marker: false, is_at_source: false, is_alike: false };
     let delivery = LastChange::Passed;
-    Finding { candidate, verdict, delivery, doubted: None, reason: None, is_repaired: false, changes_latest: false }
+    Finding {
+        candidate,
+        verdict,
+        delivery,
+        doubted: None,
+        reason: None,
+        is_repaired: false,
+        changes_latest: false,
+        manifest: None,
+    }
 }
 
 /// Each finding is about a version that only one bucket still has. Flags the versions that no newer version of `bucket`

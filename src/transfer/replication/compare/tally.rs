@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Manifests;
 use super::look::Finding;
 use super::verdict::{DifferenceKind, Judgement, Remedy};
 use crate::limits::{NOTED_VERSIONS_NAMED_MAX, UNEQUAL_VERSIONS_NAMED_MAX};
@@ -38,6 +39,9 @@ pub struct Tally {
     /// Number of the source's replicas from third buckets that the rules do not send on. `None` if a process of
     /// release 0.1.0 took part, which does not count them.
     pub skipped_replicas: Option<u64>,
+    /// The large objects among the source's versions. Between two clusters, only a deep comparison counts them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub manifests: Option<Manifests>,
     /// The first differences that were found. Later ones appear only in the counts above.
     pub differences: Vec<Difference>,
 }
