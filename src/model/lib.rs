@@ -60,6 +60,7 @@ pub mod quota;
 pub mod rates;
 mod replication_host;
 mod settings;
+pub mod sharing;
 mod single_key;
 pub mod temp_url;
 mod upgrade;

@@ -125,6 +125,8 @@ pub(crate) const KEY_USE_ATTEMPTS_MAX: u32 = 120;
 pub const TOKEN_BYTES_MAX: usize = 4_000;
 /// How long a Swift token lasts, as at Swift and Ceph.
 pub const SWIFT_TOKEN_LIFE: Duration = Duration::from_hours(24);
+/// How far the clock of the gateway that has issued a Swift token may be ahead.
+pub(crate) const SWIFT_TOKEN_CLOCK_ERROR_MAX: Duration = Duration::from_hours(1);
 /// How long after a rotation a Swift token under the earlier cluster key may expire. The extra hour allows for clocks
 /// and for gateways that switch late.
 pub(crate) const OLD_SWIFT_TOKEN_LIFE_MAX: Duration = Duration::from_hours(25);

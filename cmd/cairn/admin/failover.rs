@@ -98,6 +98,7 @@ fn homes(list: &HomeList) -> String {
     table(["KIND", "NAME", "HOME"], &rows)
         + &list.undelivered.as_ref().map(announcement).unwrap_or_default()
         + &staying(&list.stays)
+        + &left_behind(&list.left_behind)
         + if list.handing_over { frozen } else { "" }
 }
 
@@ -143,6 +144,14 @@ fn regional(configurations: &[String]) -> String {
     configurations.iter().map(|name| format!("Applies only in this region: {name}\n")).collect()
 }
 
+fn left_behind(lines: &[String]) -> String {
+    lines.iter().map(|line| format!("Left behind by a move: {line}\n")).collect()
+}
+
+fn unchecked(reservations: &[String]) -> String {
+    reservations.iter().map(|text| format!("Not checked: {text}\n")).collect()
+}
+
 fn names(names: &[String]) -> String {
     if names.is_empty() { "-".to_owned() } else { names.join(", ") }
 }
@@ -166,6 +175,8 @@ fn handed_over(done: &HandedOver) -> String {
     ]) + &staying(&done.stays)
         + &unreplicated(&done.without_rule, region)
         + &regional(&done.regional_configurations)
+        + &left_behind(&done.left_behind)
+        + &unchecked(&done.reservations)
         + &done
             .accepted_versions
             .iter()
@@ -193,6 +204,8 @@ fn took_over(done: &TookOver) -> String {
                 + "Lifecycle, inventory, notification and logging "
                 + &format!("configurations that were set in {region} do not apply here.\n")
                 + &regional(&done.regional_configurations)
+                + &left_behind(&done.left_behind)
+                + &unchecked(&done.reservations)
                 + "This region takes the writes now. Send the clients here.\n"
         }
     };

@@ -39,7 +39,9 @@ impl Serve for DescribeAccount {
             buckets,
             contents,
             metadata: user_metadata::read(metadata.content.as_ref())?,
-            temp_url_keys: KeySlots::of_account(model, id, keys.content.as_ref()).shown_to(caller),
+            temp_url_keys: KeySlots::of_account(model, id, keys.content.as_ref())
+                .shown_to(caller, model.identities())
+                .await,
             s3_compartment: Compartment::from_stored(account.row.default_compartment),
             swift_compartment: Compartment::from_stored(account.row.swift_compartment),
         };

@@ -42,6 +42,11 @@ impl Serve for DescribeBucket {
         let if_readable = |kind| authorised.allows(actions::to_read(kind)).then_some(&**bucket);
         let if_tags_are_readable = if_readable(Kind::Tagging);
         let key_reader = exchange.caller.identity().filter(|_| bucket.document(temp_url::DOCUMENT).is_some());
+        let model = exchange.gateway.model();
+        let temp_url_keys = match key_reader {
+            Some(caller) => KeySlots::of_bucket(model, bucket).shown_to(caller, model.identities()).await,
+            None => [None, None],
+        };
         let output = DescribeBucketOutput {
             created: bucket.created,
             version: BucketVersion { bucket: bucket.id, configuration: bucket.config_version },
@@ -62,9 +67,7 @@ impl Serve for DescribeBucket {
             default_kms_key: if_readable(Kind::Encryption)
                 .and_then(|bucket| bucket.encryption.as_ref().ok())
                 .map(kms_key_of),
-            temp_url_keys: key_reader
-                .map(|caller| KeySlots::of_bucket(exchange.gateway.model(), bucket).shown_to(caller))
-                .unwrap_or_default(),
+            temp_url_keys,
         };
         Ok(output.into())
     }

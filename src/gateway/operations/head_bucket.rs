@@ -3,6 +3,7 @@
 
 use cairn_model::buckets::Freshness;
 use cairn_model::usage::bucket_usage;
+use cairn_model::{temp_url, user_metadata};
 use cairn_policy::Action;
 use cairn_remotes::BucketIdentity;
 use cairn_s3::S3Error;
@@ -42,6 +43,11 @@ impl Serve for HeadBucket {
                 ("x-cairn-uploads", found.uploads),
                 ("x-cairn-part-bytes", found.part_bytes),
             ]);
+            // A migration cannot read these settings through S3, so it must learn that they exist.
+            let is_set = |name: &str| bucket.configuration().document(name).is_some();
+            if is_set(user_metadata::DOCUMENT) || is_set(temp_url::DOCUMENT) {
+                usage.push(("x-cairn-swift-settings", 1));
+            }
         }
         let region = bucket.configuration().region.clone();
         let reply = Reply::from(HeadBucketOutput { bucket: self.bucket, region, usage });

@@ -5,7 +5,7 @@ use cairn_model::failover::{require_format_of_copy, standing};
 use cairn_model::identity::Identity;
 use cairn_model::identity::documents::{TEMP_URL_KEYS_KIND, USER_METADATA_KIND};
 use cairn_model::limits::ACCOUNT_DOCUMENT_ATTEMPTS_MAX;
-use cairn_model::temp_url::{KeySlots, forget_account_keys};
+use cairn_model::temp_url::{KeySlots, forget_account_keys, log_key_changes};
 use cairn_model::{AccountDocument, DefaultCompartments, set_default_compartments, user_metadata};
 use cairn_policy::{Action, Principal};
 use cairn_s3::operation::{KeyChange, UpdateAccount, UpdateAccountOutput};
@@ -63,7 +63,7 @@ async fn change_documents(
     let model = exchange.gateway.model();
     require_format(exchange, USER_METADATA_FORMAT, "Metadata of an account").await?;
     let sets_key = update.temp_url_keys.iter().any(|change| matches!(change, Some(KeyChange::Set(_))));
-    // Keys stay behind in a former home, so they can be removed in every region.
+    // Each region has its own keys, so a removal needs no home.
     if sets_key || !update.metadata.is_empty() || changes_compartments(update) {
         standing(model, id).await.map_err(|error| catalog_failed(&error))?.require_home()?;
     }
@@ -97,8 +97,12 @@ async fn attempt(
     }
     let new_keys = slots.changed(&update.temp_url_keys, caller)?;
     let new_metadata = user_metadata::changed(metadata.content.as_ref(), &update.metadata)?;
+    let are_keys_new = new_keys != keys.content;
     let are_keys_stored = keys.replace(model, new_keys, exchange.deadline).await;
     forget_account_keys(model, id);
+    if are_keys_new && matches!(are_keys_stored, Ok(true)) {
+        log_key_changes(&update.temp_url_keys, &format!("account {}", caller.account_id()), caller);
+    }
     Ok(are_keys_stored.map_err(failed)?
         && metadata.replace(model, new_metadata, exchange.deadline).await.map_err(failed)?)
 }

@@ -13,7 +13,7 @@ use cairn_catalog::rows::BucketSettings;
 use cairn_metadata::{MetadataError, set_bucket_document};
 use cairn_model::buckets::Freshness;
 use cairn_model::failover::require_format_of_copy;
-use cairn_model::temp_url::{self, KeySlots, forget_bucket_keys};
+use cairn_model::temp_url::{self, KeySlots, forget_bucket_keys, log_key_changes};
 use cairn_model::user_metadata;
 use cairn_objects::BucketRefusal;
 use cairn_policy::Action;
@@ -77,6 +77,7 @@ async fn attempt(
         return Err(S3Error::new(S3ErrorCode::PreconditionFailed).into());
     }
     for write in writes {
+        let changes_keys = write.sub_resource == temp_url::DOCUMENT;
         let command = SetBucketDocument { bucket: version.bucket, expected: version.configuration, ..write };
         let stored = set_bucket_document(exchange.gateway.objects().session(), command, exchange.deadline).await;
         exchange.gateway.buckets().forget(bucket.qualified_name());
@@ -88,6 +89,10 @@ async fn attempt(
             }
             Err(error) => return Err(catalog_failed(&error).into()),
         };
+        if let Some(caller) = exchange.caller.identity().filter(|_| changes_keys) {
+            let holder = format!("bucket '{}' of account {}", update.bucket, caller.account_id());
+            log_key_changes(&update.temp_url_keys, &holder, caller);
+        }
         *condition = None;
     }
     Ok(version)

@@ -79,7 +79,11 @@ impl BucketSetting {
         match self {
             Self::Configuration(kind) => steps_of_configuration(kind, bucket, regions),
             Self::Source => step_of_source(bucket).into_iter().collect(),
-            Self::LocalQuota | Self::TempUrlKeys => Vec::new(),
+            Self::LocalQuota => Vec::new(),
+            Self::TempUrlKeys => match temp_url::count_keys(bucket.document(temp_url::DOCUMENT)) {
+                0 => Vec::new(),
+                keys => vec![format!("ACCEPTS temporary URLs already now, with {keys} keys of the bucket")],
+            },
         }
     }
 }

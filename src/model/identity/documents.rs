@@ -37,6 +37,8 @@ pub const DIRECTORY_KIND: &str = "directory";
 pub const USER_METADATA_KIND: &str = "user-metadata";
 /// An account's keys for temporary URLs (format 3). The one document has the same name as its kind.
 pub const TEMP_URL_KEYS_KIND: &str = "temp-url-keys";
+/// A pre-authenticated request of OCI's API, under the name `BUCKET/ID` (format 3).
+pub const LINK_KIND: &str = "preauthenticated-request";
 
 /// The kinds from format 2 on that a carried account takes to its other region.
 pub const CARRIED_KINDS: [&str; 7] =

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cairn_metadata::MetadataError;
+use cairn_replication::homes;
 use cairn_runtime::{Instant, boxed};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::{BucketId, CanonicalId, ConfigVersion, HasKind};
@@ -105,7 +106,8 @@ async fn look_up(model: &Model, place: &Place, deadline: Instant) -> Result<Foun
     Ok(match place {
         Place::Account(account) => {
             let document = AccountDocument::read(model, account, TEMP_URL_KEYS_KIND, deadline).await?;
-            let slots = KeySlots::of_account(model, account, document.content.as_ref());
+            let is_usable = document.content.is_some() && is_at_home(model, account, deadline).await?;
+            let slots = KeySlots::of_account(model, account, document.content.as_ref().filter(|_| is_usable));
             Found { asked, bucket: None, keys: open(slots) }
         }
         Place::Bucket(name) => {
@@ -114,6 +116,12 @@ async fn look_up(model: &Model, place: &Place, deadline: Instant) -> Result<Foun
             Found { asked, bucket: bucket.as_deref().map(version_of), keys }
         }
     })
+}
+
+/// A former home removes the account's keys, but only some time after it has learned of the failover.
+async fn is_at_home(model: &Model, account: &CanonicalId, deadline: Instant) -> Result<bool, MetadataError> {
+    let links = homes::read_all(model.metadata(), deadline).await?;
+    Ok(links.iter().all(|(peer, homes)| homes.home_of(account) != Some(*peer)))
 }
 
 fn version_of(bucket: &Bucket) -> (BucketId, ConfigVersion) {

@@ -12,7 +12,8 @@ use cairn_types::{BucketId, CanonicalId};
 use super::{DOCUMENT, KeyScope, SigningKey};
 use crate::Model;
 use crate::buckets::Bucket;
-use crate::identity::{Delegation, Identity};
+use crate::identity::{Delegation, Identities, Identity};
+use crate::sharing;
 
 const PURPOSE: &str = "temporary URL keys";
 
@@ -70,9 +71,17 @@ impl<'a> KeySlots<'a> {
         self.stored.each_ref().map(|stored| self.open_one(stored.as_ref()?))
     }
 
-    /// Returns the keys that `caller` may see.
-    pub fn shown_to(&self, caller: &Identity) -> [Option<TempUrlKey>; 2] {
-        self.open().map(|key| key.filter(|key| self.belongs_to(key, caller)).map(|key| key.key))
+    /// Returns the keys that `caller` may see. A key counts as unset once the access key that has set it is deleted.
+    pub async fn shown_to(&self, caller: &Identity, identities: &Identities) -> [Option<TempUrlKey>; 2] {
+        let mut shown = [None, None];
+        for (slot, key) in shown.iter_mut().zip(self.open()) {
+            if let Some(key) = key.filter(|key| self.belongs_to(key, caller))
+                && !identities.is_deleted(&key.delegation).await
+            {
+                *slot = Some(key.key);
+            }
+        }
+        shown
     }
 
     /// Returns whether `changes` replace or remove a key that `caller` may not see.
@@ -149,6 +158,24 @@ impl<'a> KeySlots<'a> {
     fn with_context<T>(&self, delegation: &[u8], run: impl FnOnce(&[&[u8]]) -> T) -> T {
         let bucket = self.holder.bucket.map_or(0, |bucket| bucket.0).to_be_bytes();
         run(&[self.holder.account.digits.as_bytes(), &bucket, delegation])
+    }
+}
+
+/// Returns the number of keys in the document of an account or a bucket.
+pub fn count_keys(document: Option<&Bytes>) -> usize {
+    let stored = StoredKeys::decode(document.cloned().unwrap_or_default()).unwrap_or_default();
+    [stored.first, stored.second].iter().flatten().count()
+}
+
+/// Logs stored changes. `holder` names the account or the bucket.
+pub fn log_key_changes(changes: &[Option<KeyChange>; 2], holder: &str, caller: &Identity) {
+    for (number, change) in (1..).zip(changes) {
+        let operation = match change {
+            None => continue,
+            Some(KeyChange::Set(_)) => "SetTempUrlKey",
+            Some(KeyChange::Remove) => "RemoveTempUrlKey",
+        };
+        sharing::log_change(operation, &format!("key {number} of {holder}"), caller.access_key());
     }
 }
 

@@ -82,6 +82,17 @@ impl RemoteBucket {
         self.read_quota().await.or_else(|error| reason_unless_outage(error).map(RemoteQuota::Unreadable))
     }
 
+    /// Returns whether the server is Cairn, and the bucket has settings that only Swift and OCI show. Fails only during
+    /// an outage.
+    #[boxed]
+    pub async fn has_swift_settings(&self) -> Result<bool, CallError> {
+        match self.counter().await {
+            Ok(Counter::Cairn(headers)) => Ok(headers.contains_key("x-cairn-swift-settings")),
+            Ok(_) => Ok(false),
+            Err(error) => reason_unless_outage(error).map(|_| false),
+        }
+    }
+
     /// Returns whether the server shows an open multipart upload below `prefix`. Fails only during an outage.
     #[boxed]
     pub async fn shows_open_upload(&self, prefix: &str) -> Result<bool, CallError> {

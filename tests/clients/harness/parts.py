@@ -169,6 +169,8 @@ NEED_PROMETHEUS = {
 ABOUT_REGIONS = {
     "test_account_guards.py::test_the_guards_follow_a_carried_account",
     "test_compartments.py::test_compartments_follow_a_carried_account",
+    "test_swift_operators_view.py::test_a_deep_comparison_and_a_handover_name_the_large_objects",
+    "test_swift_operators_view.py::test_the_url_keys_of_an_account_end_when_it_leaves_its_home",
     "test_swift_settings.py::test_a_wide_container_and_all_metadata_are_carried_but_no_key",
     "test_failover.py",
     "test_identity_regions.py",

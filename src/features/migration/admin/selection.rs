@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_catalog::format::MIGRATION_FORMAT;
+use cairn_catalog::format::{MIGRATION_FORMAT, WIDE_NAMES_FORMAT};
 use cairn_catalog::query::NamedAccount;
 use cairn_catalog::rows::MigrationId;
 use cairn_model::Model;
@@ -138,8 +138,9 @@ impl Selection {
             };
             let (name, prefix) = (qualified(name, &account)?, checked_prefix(prefix)?);
             let bucket = find(&by.model, &name).await?;
-            // As with CreateBucket, only an account's own namespace gets new wide names.
-            if bucket.is_none() && account.row.namespace.is_empty() && !name.name.is_narrow() {
+            // The shared namespace gets a new wide name only from the source, such as `photos_segments`.
+            let is_new_and_wide = bucket.is_none() && account.row.namespace.is_empty() && !name.name.is_narrow();
+            if is_new_and_wide && !self.may_keep_wide_name(by, &source).await {
                 return Err(invalid_name(name.name.as_str()));
             }
             if bucket.as_ref().is_some_and(|bucket| bucket.access.owner != account.id) {
@@ -175,6 +176,16 @@ impl Selection {
             chosen.push(one);
         }
         Ok(chosen)
+    }
+
+    /// Returns whether the target takes its name from a bucket that exists at `source`, and the cluster can store it.
+    async fn may_keep_wide_name(&self, by: &Administrator, source: &SourceAddress) -> bool {
+        let (None, SourceAddress::S3(address)) = (&self.target, source) else { return false };
+        if by.require_format(WIDE_NAMES_FORMAT, "wide bucket names").await.is_err() {
+            return false;
+        }
+        let Ok(bucket) = by.model.remotes().bucket(&address.remote, &address.bucket).await else { return false };
+        self.names_all_buckets() || bucket.document("versioning").await.is_ok()
     }
 
     /// Returns the sources, and the prefix within each.

@@ -1,6 +1,7 @@
 //! Counts how the source has shown its keys, and turns a contradiction between its listings into a finding.
 
 use cairn_imports::{KeySides, RowFate, Sighting};
+use cairn_replication::compare::Manifests;
 use cairn_types::record::record;
 use cairn_types::{Digest128, ObjectKey};
 
@@ -28,6 +29,8 @@ record! {
         9 => pub expiring: Expiring,
         /// Digests of the lifecycle rules under which keys were counted. Two are enough to show a change.
         10 => pub rules: Vec<Digest128>,
+        /// The copies that are manifests of large objects. Only format 3 has such copies.
+        11 => pub manifests: Option<Manifests>,
     }
 }
 
@@ -42,6 +45,7 @@ impl Census {
         self.without_history += other.without_history;
         self.not_served += other.not_served;
         self.expiring.add(&other.expiring);
+        Manifests::add(&mut self.manifests, other.manifests.as_ref());
         for rules in &other.rules {
             if self.rules.len() < 2 && !self.rules.contains(rules) {
                 self.rules.push(*rules);
@@ -62,7 +66,9 @@ impl Census {
             ("named-keys", self.not_served, "named keys that the source does not serve, being deleted or misspelt"),
         ];
         let counted = counted.into_iter().filter(|(_, count, _)| *count > 0);
-        counted.map(|(kind, count, text)| Reservation::new(kind, format!("{text}: {count}"))).collect()
+        let counted = counted.map(|(kind, count, text)| Reservation::new(kind, format!("{text}: {count}")));
+        let manifests = self.manifests.iter().map(|manifests| Reservation::new("large-objects", manifests.words()));
+        counted.chain(manifests).collect()
     }
 }
 
@@ -88,8 +94,18 @@ impl Verifier {
             not_served: (is_served && latest.is_none() && sides.rows.is_empty()).into(),
             expiring: self.expiring_copies(sides),
             rules: vec![self.rules_digest],
+            manifests: self.manifests_in(lines),
             ..Census::default()
         }
+    }
+
+    fn manifests_in(&self, lines: &[Line<'_>]) -> Option<Manifests> {
+        let own_bucket = self.importer.bucket().access.name.as_str();
+        let mut sum = None;
+        for large in lines.iter().filter(|line| line.entry.is_some()).filter_map(|line| line.row?.large()) {
+            Manifests::add(&mut sum, Some(&Manifests::of(large, own_bucket)));
+        }
+        sum
     }
 
     /// Applies the rules to the versions that stay after `finish`, and counts the copies among them.

@@ -9,7 +9,7 @@ use crate::expiry::Expiring;
 #[derive(Serialize, Deserialize, Clone, PartialEq, Eq, Debug)]
 pub struct Reservation {
     /// `hidden-keys`, `hidden-versions`, `named-keys`, `one-listing`, `skipped-keys`, `object-count`,
-    /// `open-uploads`, `unread-settings`, `quota` or `lifecycle-expiry`.
+    /// `open-uploads`, `unread-settings`, `quota`, `lifecycle-expiry`, `large-objects` or `bucket-metadata`.
     pub kind: String,
     pub text: String,
 }
@@ -34,6 +34,14 @@ impl Reservation {
             "open-uploads",
             "the source has an open multipart upload. If it is completed there after `finish`, its object does not \
              reach Cairn",
+        )
+    }
+
+    pub(crate) fn bucket_metadata() -> Self {
+        Self::new(
+            "bucket-metadata",
+            "the source's bucket has metadata or keys for temporary URLs, which S3 does not show. They are left out: \
+             set them again through Swift or OCI's API",
         )
     }
 

@@ -65,6 +65,9 @@ impl Verifier {
         if follows && remote.shows_open_upload(&migration.source_prefix).await? {
             totals.reservations.push(Reservation::open_uploads());
         }
+        if follows && migration.source_prefix.is_empty() && remote.has_swift_settings().await? {
+            totals.reservations.push(Reservation::bucket_metadata());
+        }
         let current = if remote.listing_style() == ListingStyle::V1 { "ListObjects" } else { "ListObjectsV2" };
         let listings = match remote.listing_style() {
             ListingStyle::Folders => vec!["ListObjectVersions"],

@@ -170,6 +170,7 @@ impl PeerRegion {
         }
         let addresses = self.index().await?;
         run_each(addresses.iter().map(|address| self.settle_bucket(address)).collect()).await?;
+        self.remove_url_keys_of_copies(&before).await?;
         let note = |homes: &mut Homes| {
             if homes.last_move == before.last_move && homes.handover == before.handover {
                 homes.is_unsettled = false;

@@ -12,6 +12,7 @@
 //! - `buckets` pairs a bucket with its replica, and keeps the pair's documents in line with the last move (*settles*
 //!   them).
 //! - `writes` learns whether another region has become the writer.
+//! - `url_keys` ends the keys for temporary URLs of an account that has moved away.
 //! - `stranded` finds the versions that arrived after a takeover.
 //! - `calls` holds the calls that the regions make to each other, and `service` answers them.
 //!
@@ -38,6 +39,7 @@ mod mirror;
 mod service;
 mod stranded;
 mod take_back;
+mod url_keys;
 mod writes;
 
 use async_trait::async_trait;
@@ -167,6 +169,12 @@ impl PeerRegion {
     /// Stores a move that the other region has reported, unless a newer one is known.
     async fn adopt(&self, heard: &Move) -> Result<Homes, HomeError> {
         self.check_move(heard)?;
+        if heard.to == self.ends().here {
+            let homes = self.homes().await?;
+            if heard.term > homes.last_move.term {
+                self.remove_url_keys_of_copies(&homes).await?;
+            }
+        }
         let now = self.model.context().clock.wall();
         self.change_homes(|homes| {
             homes.adopt(heard, now);

@@ -11,7 +11,7 @@ use super::super::lookup::Subject;
 use super::super::swift_token::SwiftToken;
 use super::super::{Delegation, PublicKeyId};
 use super::{Identities, Identity};
-use crate::limits::SWIFT_TOKEN_LIFE;
+use crate::limits::{SWIFT_TOKEN_CLOCK_ERROR_MAX, SWIFT_TOKEN_LIFE};
 
 impl Identities {
     /// Returns the present identity of a delegation's access key.
@@ -21,6 +21,14 @@ impl Identities {
     /// was made anew. The error does not name the key, because the sender of the request may be a stranger.
     pub async fn find_delegate(&self, delegation: &Delegation) -> Result<Arc<Identity>, S3Error> {
         self.find_usable_key(delegation.key.id.clone(), |identity| delegation.names(identity)).await
+    }
+
+    /// Returns whether the delegation's access key is known to be deleted. A disabled key can come back.
+    pub async fn is_deleted(&self, delegation: &Delegation) -> bool {
+        match self.find_subject(&Subject::Key(delegation.key.id.clone())).await {
+            Ok(found) => !delegation.names(&found),
+            Err(error) => error.code == S3ErrorCode::InvalidAccessKeyId,
+        }
     }
 
     /// Returns the identity of a key pair, if it may be used now.
@@ -52,8 +60,13 @@ impl Identities {
     /// `InvalidToken`; `ExpiredToken`; those of [`Identities::find_delegate`].
     pub async fn find_by_swift_token(&self, text: &str) -> Result<Arc<Identity>, S3Error> {
         let Some(token) = self.0.swift_token_key.open(text) else { return Err(S3ErrorCode::InvalidToken.into()) };
-        if token.expires <= self.0.context.clock.wall() {
+        let now = self.0.context.clock.wall();
+        if token.expires <= now {
             return Err(S3ErrorCode::ExpiredToken.into());
+        }
+        // The token was issued while a clock was far ahead.
+        if token.expires.since(now) > SWIFT_TOKEN_LIFE + SWIFT_TOKEN_CLOCK_ERROR_MAX {
+            return Err(S3ErrorCode::InvalidToken.into());
         }
         self.find_delegate(&token.delegation).await
     }

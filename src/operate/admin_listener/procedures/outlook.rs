@@ -1,15 +1,17 @@
 //! Tells the operator of an unfinished restore what the cluster will do once the restore is finished. Each job and each
 //! kind of bucket setting answers for itself.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_catalog::query::{FindBucket, ListAccounts, ListBuckets};
+use cairn_catalog::query::{FindBucket, ListAccounts, ListBuckets, NamedAccount};
 use cairn_catalog::reply::Refusal;
 use cairn_catalog::rows::SourceKind;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_model::admin::LISTED_MAX;
 use cairn_model::buckets::{Bucket, BucketSetting};
 use cairn_model::limits::BUCKETS_PER_QUERY;
+use cairn_model::sharing::Sharing;
+use cairn_model::temp_url;
 use cairn_runtime::{Instant, boxed};
 use cairn_types::{BucketId, ErrorKind};
 use serde::{Deserialize, Serialize};
@@ -24,7 +26,7 @@ pub struct ShowRestoreOutlook {}
 #[derive(Serialize, Deserialize, Default)]
 pub struct RestoreOutlook {
     pub is_under_way: bool,
-    /// The jobs come first, and then the settings of each bucket.
+    /// The jobs come first, then the keys of accounts, and then the settings of each bucket.
     pub standing_rules: Vec<StandingRule>,
     /// The buckets with a migration or an origin. They lack an unknown amount, which no check can count as lost.
     pub incomplete_buckets: Vec<IncompleteBucket>,
@@ -37,7 +39,7 @@ pub struct RestoreOutlook {
 
 #[derive(Serialize, Deserialize)]
 pub struct StandingRule {
-    /// `NAME` or `NAMESPACE:NAME`; `None` for a job.
+    /// `NAME` or `NAMESPACE:NAME`; `None` for a job or an account.
     pub bucket: Option<String>,
     /// The name of the job, or of the bucket's setting.
     pub kind: String,
@@ -66,13 +68,22 @@ impl Procedure for ShowRestoreOutlook {
         let of_job = |(job, action): (&str, String)| StandingRule { bucket: None, kind: job.to_owned(), action };
         outlook.standing_rules.extend(steps.into_iter().map(of_job));
         let regions = parts.model.replication().regions.all_now().await.map_err(unavailable)?;
-        for (name, id) in all_buckets(&parts.client).await? {
+        let accounts = all_accounts(&parts.client).await?;
+        let mut links = BTreeMap::new();
+        for account in &accounts {
+            let sharing = Sharing::of(&parts.model, &account.id).await?;
+            outlook.standing_rules.extend(rule_of_keys(account, sharing.url_keys));
+            links.insert(&account.id, sharing.links);
+        }
+        for (name, id) in all_buckets(&parts.client, &accounts).await? {
             let Some(bucket) = find(&parts.client, id).await? else { continue };
             for setting in BucketSetting::all() {
                 let rule =
                     |action| StandingRule { bucket: Some(name.clone()), kind: setting.name().to_owned(), action };
                 outlook.standing_rules.extend(setting.next_steps(&bucket, &regions).into_iter().map(rule));
             }
+            let count = links.get(&bucket.access.owner).and_then(|links| links.get(bucket.access.name.as_str()));
+            outlook.standing_rules.extend(count.map(|count| rule_of_links(&name, *count)));
             if let Some(source) = SourceKind::of(&bucket.documents) {
                 outlook.incomplete_buckets.push(IncompleteBucket { bucket: name, cause: source.cause().to_owned() });
             }
@@ -84,10 +95,24 @@ impl Procedure for ShowRestoreOutlook {
     }
 }
 
+fn rule_of_keys(account: &NamedAccount, keys: usize) -> Option<StandingRule> {
+    let action = format!("ACCEPTS temporary URLs already now, with {keys} keys of the account {}", account.row.name);
+    (keys > 0).then(|| StandingRule { bucket: None, kind: temp_url::DOCUMENT.to_owned(), action })
+}
+
+fn rule_of_links(bucket: &str, count: usize) -> StandingRule {
+    let action = format!("ACCEPTS {count} pre-authenticated requests already now, unless they have expired");
+    StandingRule { bucket: Some(bucket.to_owned()), kind: "links".to_owned(), action }
+}
+
 /// Returns the name and id of every bucket, sorted by namespace and name.
-async fn all_buckets(client: &MetadataClient) -> Result<Vec<(String, BucketId)>, MetadataError> {
+async fn all_buckets(
+    client: &MetadataClient,
+    accounts: &[NamedAccount],
+) -> Result<Vec<(String, BucketId)>, MetadataError> {
+    let own_namespaces = accounts.iter().map(|account| account.row.namespace.clone());
     let mut buckets = Vec::new();
-    for namespace in all_namespaces(client).await? {
+    for namespace in own_namespaces.chain([String::new()]).collect::<BTreeSet<_>>() {
         let qualifier = if namespace.is_empty() { String::new() } else { format!("{namespace}:") };
         let mut next = Some(String::new());
         while let Some(after) = next {
@@ -103,16 +128,16 @@ async fn all_buckets(client: &MetadataClient) -> Result<Vec<(String, BucketId)>,
     Ok(buckets)
 }
 
-async fn all_namespaces(client: &MetadataClient) -> Result<BTreeSet<String>, MetadataError> {
-    let mut namespaces = BTreeSet::from([String::new()]);
+async fn all_accounts(client: &MetadataClient) -> Result<Vec<NamedAccount>, MetadataError> {
+    let mut accounts = Vec::new();
     let mut next = Some(String::new());
     while let Some(after) = next {
         let list = ListAccounts { after, max: LISTED_MAX, ..ListAccounts::default() };
         let page = client.query(Route::ROOT, list, deadline(client)).await?;
-        namespaces.extend(page.entries.iter().map(|account| account.row.namespace.clone()));
         next = page.entries.last().filter(|_| page.more).map(|account| account.row.name.clone());
+        accounts.extend(page.entries);
     }
-    Ok(namespaces)
+    Ok(accounts)
 }
 
 /// Returns `None` if the bucket was deleted meanwhile.

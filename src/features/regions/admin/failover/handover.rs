@@ -66,6 +66,12 @@ pub struct HandedOver {
     /// region keeps its own.
     #[serde(default)]
     pub regional_configurations: Vec<String>,
+    /// Describes the keys for temporary URLs and the links of the moved accounts. They never move.
+    #[serde(default)]
+    pub left_behind: Vec<String>,
+    /// Says what was not checked.
+    #[serde(default)]
+    pub reservations: Vec<String>,
 }
 
 impl Perform for HandOver {
@@ -119,6 +125,7 @@ impl Failover<'_> {
         self.require_usable(&holdings).await.map_err(unchanged)?;
         let (stays, theirs) = (self.stays(&holdings).await?, self.holdings(self.region.cluster).await?);
         let already_there = [theirs.account_names.clone(), theirs.bucket_names()].concat();
+        let left_behind = self.left_behind(&holdings).await?;
         let mut evidence = Evidence::default();
         let unpaired = self.examine_unpaired(&holdings, &mut evidence).await.map_err(unchanged)?;
         self.examine_health(&holdings, &mut evidence).await;
@@ -146,6 +153,8 @@ impl Failover<'_> {
         Ok(HandedOver {
             region,
             regional_configurations: holdings.regional_configurations(),
+            left_behind,
+            reservations: holdings.reservations(),
             accounts: holdings.account_names,
             buckets,
             versions: evidence.versions,

@@ -60,6 +60,9 @@ pub struct HomeList {
     /// Describes the data that would stay behind in a handover: it belongs to this region's carried accounts or paired
     /// buckets, but is not replicated to the other region.
     pub stays: Vec<String>,
+    /// Describes the keys for temporary URLs and the links of this region's carried accounts. They never move.
+    #[serde(default)]
+    pub left_behind: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -92,8 +95,16 @@ impl Failover<'_> {
         let undelivered = self.undelivered().await?;
         let held = self.holdings(self.here()).await?;
         let stays = [self.stays(&held).await?, self.skipped_replicas(&held).await?].concat();
-        let mut list =
-            HomeList { accounts: Vec::new(), detached, buckets: Vec::new(), handing_over, undelivered, stays };
+        let left_behind = self.left_behind(&held).await?;
+        let mut list = HomeList {
+            accounts: Vec::new(),
+            detached,
+            buckets: Vec::new(),
+            handing_over,
+            undelivered,
+            stays,
+            left_behind,
+        };
         for (cluster, region) in [(self.here(), None), (self.region.cluster, Some(self.region.name.clone()))] {
             let holdings = self.holdings(cluster).await?;
             let line = |name| HomeLine { name, region: region.clone() };

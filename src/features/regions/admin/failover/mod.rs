@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use cairn_catalog::rows::{BucketAddress, SourceKind};
 use cairn_model::buckets::LeftBehind;
+use cairn_model::sharing::Sharing;
 use cairn_replication::homes::{Homes, Move};
 use cairn_replication::regions::Region;
 use cairn_replication::site::announced;
@@ -116,6 +117,13 @@ impl Holdings {
         self.pairs.iter().map(bucket_name).collect()
     }
 
+    /// Says what a move of these buckets does not prove. Finding the manifests would mean reading every version's row.
+    fn reservations(&self) -> Vec<String> {
+        let text = "whether any large objects of Swift can be read after the move. Each needs its segments too, which \
+                    often lie in another bucket, such as NAME_segments";
+        Vec::from_iter((!self.pairs.is_empty()).then(|| text.to_owned()))
+    }
+
     /// Names the configurations of these buckets in this region that are never copied to the other one.
     fn regional_configurations(&self) -> Vec<String> {
         let mut named = Vec::new();
@@ -165,6 +173,27 @@ impl Failover<'_> {
             }
         }
         Ok(holdings)
+    }
+
+    /// Describes the keys for temporary URLs and the links that the accounts of `holdings` have in this region.
+    async fn left_behind(&self, holdings: &Holdings) -> Result<Vec<String>, HomeError> {
+        let mut lines = Vec::new();
+        for (id, name) in holdings.accounts.iter().zip(&holdings.account_names) {
+            let Sharing { url_keys, links } = Sharing::of(&self.by.model, id).await?;
+            if url_keys > 0 {
+                lines.push(format!(
+                    "account {name}: {url_keys} keys for temporary URLs, which end with the move. Set them again in \
+                     the new home"
+                ));
+            }
+            if let links @ 1.. = links.values().sum::<usize>() {
+                lines.push(format!(
+                    "account {name}: {links} pre-authenticated requests, which work and can be revoked only in this \
+                     region"
+                ));
+            }
+        }
+        Ok(lines)
     }
 
     /// Records the move `next` in `homes`, as a move that this region has made.

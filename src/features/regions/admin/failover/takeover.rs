@@ -36,6 +36,12 @@ pub struct TookOver {
     /// region keeps its own.
     #[serde(default)]
     pub regional_configurations: Vec<String>,
+    /// Describes the keys for temporary URLs and the links of the moved accounts. They never move.
+    #[serde(default)]
+    pub left_behind: Vec<String>,
+    /// Says what was not checked.
+    #[serde(default)]
+    pub reservations: Vec<String>,
 }
 
 impl Perform for TakeOver {
@@ -58,6 +64,7 @@ impl Failover<'_> {
         let has_answered = self.peer.exchange_moves().await.is_ok();
         let holdings = self.holdings(self.region.cluster).await?;
         if !holdings.is_empty() {
+            self.peer.remove_url_keys_of_copies(&self.peer.homes().await?).await?;
             let take = |homes: &mut Homes| {
                 self.make_move(homes, Move { to: self.here(), is_takeover: true, ..Move::default() });
                 Ok(())
@@ -71,9 +78,17 @@ impl Failover<'_> {
         let without_rule = without_rule.map(bucket_name).collect();
         let region_knows = has_answered && self.open_other_region().await.is_ok();
         let (region, buckets) = (self.region.name.clone(), holdings.bucket_names());
+        let left_behind = Vec::from_iter((!holdings.accounts.is_empty()).then(|| {
+            format!(
+                "any keys for temporary URLs and any pre-authenticated requests that these accounts had in {region}. \
+                 Make new ones here"
+            )
+        }));
         Ok(TookOver {
             region,
             regional_configurations: holdings.regional_configurations(),
+            left_behind,
+            reservations: holdings.reservations(),
             accounts: holdings.account_names,
             buckets,
             undelivered,
