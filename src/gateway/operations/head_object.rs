@@ -30,7 +30,7 @@ impl Serve for HeadObject {
         _: Body<'_>,
     ) -> Result<AdmittedReply<Self::Output>, S3Error> {
         let body = if self.read.process.is_some() { BodyRange::From(0) } else { BodyRange::Nothing };
-        if self.read.accepts_missing_segments || self.read.conditions.ignores_part_count {
+        if self.read.accepts_missing_segments {
             bucket.accept_missing_segments();
         }
         let mut found = bucket.find_download(&mut self.read, body).await?;

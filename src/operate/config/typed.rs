@@ -14,7 +14,7 @@ use cairn_http_client::{OutboundAllow, OutboundProxy};
 use cairn_http_server::entrance::{InternalNetworks, ProxyReport, TrustedProxies};
 use cairn_metadata::MetadataCopies;
 use cairn_metadata::limits::{FEED_BYTES_MIN, MEMBER_SILENCE_MAX};
-use cairn_model::{EncryptAll, PlainHttp, MinioRules};
+use cairn_model::{EncryptAll, MinioRules, PlainHttp};
 use cairn_repair::CollectorSettings;
 use cairn_runtime::limits::DISK_QUEUE_MAX;
 use cairn_telemetry::access_log::Destination;

@@ -126,6 +126,7 @@ impl<'a> Reading<'a> {
 
     fn amend(self, read: &mut ObjectRead) {
         read.shows_facts = true;
+        read.accepts_missing_segments = true;
         read.keeps_manifest = self.manifests == Manifests::Keep;
         read.conditions.ignores_part_count = true;
     }
