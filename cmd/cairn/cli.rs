@@ -15,10 +15,7 @@ use crate::{admin, auth_proxy, compartment, completions, guesses, migrate, rehea
 /// The flags that most people need, under their headings. The help of a role shows them first.
 const COMMON_FLAGS: [(&str, &[&str]); 4] = [
     ("Data", &["data", "config", "region", "memory"]),
-    (
-        "Addresses",
-        &["listen", "console-listen", "admin-listen", "website-listen", "swift-listen", "oci-listen", "public-url"],
-    ),
+    ("Addresses", &["listen", "console-listen", "admin-listen", "website-listen", "public-url"]),
     ("TLS", &["tls-certificate", "tls-key"]),
     ("Logs", &["log-level"]),
 ];

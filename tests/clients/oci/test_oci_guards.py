@@ -6,6 +6,7 @@ import io
 import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -123,8 +124,10 @@ def log_of(store, tenant):
     signer = store.signer(access_key=tenant.account.access_key, secret_key=tenant.account.secret_key)
 
     def read():
-        flush = plain("POST", f"/{tenant.bucket}", store.host, query=[("logging", None)])
-        bucket_logs.flushed_key(send(store.address, signer.sign(flush)))
+        # Each gateway collects its own lines.
+        for url in map(urlsplit, store.endpoints):
+            flush = plain("POST", f"/{tenant.bucket}", url.netloc, query=[("logging", None)])
+            bucket_logs.flushed_key(send((url.hostname, url.port), signer.sign(flush)))
         return bucket_logs.lines_in(tenant.s3, target)
 
     return read

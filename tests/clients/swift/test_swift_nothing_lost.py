@@ -11,6 +11,7 @@ import pytest
 from harness.bucket_policies import set_policy, statement
 from harness.dialects import dialect_server
 from harness.lifecycle import set_versioning
+from harness.oci import bucket_path, oci_caller
 from harness.oss_clients import oss_bucket
 from harness.swift import sign_in
 
@@ -72,6 +73,66 @@ def test_a_copy_onto_itself_joins_the_segments(tenant, swift, segments, kind):
     for segment in segments:
         swift.delete(segment).expect(204)
     assert swift.read(path) == WHOLE
+
+
+def test_the_segments_of_a_remaining_dynamic_version_stay(tenant, swift, segments):
+    path = f"{tenant.bucket}/large"
+    set_versioning(tenant.s3, tenant.bucket)
+    old = swift.put_static(path, segments).expect(201).header("X-Object-Version-Id")
+    swift.put_dynamic(path, segments[0][:-1]).expect(201)
+    swift.delete(path, JSON, **WITH_SEGMENTS, **{"version-id": old}).expect(200)
+    assert swift.read(path) == WHOLE
+
+
+@pytest.mark.parametrize("kind", ["static", "dynamic"])
+def test_a_symlink_names_no_segments_of_its_target(dialects, tenant, swift, segments, kind):
+    path, link = f"{tenant.bucket}/large", f"{tenant.bucket}/link"
+    written = swift.put_static(path, segments) if kind == "static" else swift.put_dynamic(path, segments[0][:-1])
+    written.expect(201)
+    oss_bucket(dialects, tenant.bucket, tenant.account).put_symlink("large", "link")
+    assert swift.read(link) == WHOLE
+    assert swift.head(link).header("X-Object-Manifest") is None
+    assert swift.get(link, **{"multipart-manifest": "get"}).expect(200).json() == []
+    swift.delete(link, JSON, **WITH_SEGMENTS).expect(200)
+    swift.head(link).expect(404)
+    assert swift.read(path) == WHOLE
+
+
+def test_a_dynamic_manifest_that_has_lost_segments_is_not_copied(tenant, swift, segments):
+    path, copy = f"{tenant.bucket}/large", f"{tenant.bucket}/copy"
+    swift.put_dynamic(path, segments[0][:-1]).expect(201)
+    swift.put(copy, headers={"X-Copy-From": path}, **{"multipart-manifest": "get"}).expect(201)
+    assert swift.read(copy) == WHOLE
+    swift.delete(segments[0]).expect(204)
+    swift.put(copy, headers={"X-Copy-From": path}, **{"multipart-manifest": "get"}).expect(409)
+
+
+def test_a_copy_onto_itself_through_oci_joins_the_segments(dialects, tenant, swift, segments):
+    swift.put_static(f"{tenant.bucket}/large", segments).expect(201)
+    oci = oci_caller(dialects, tenant.account)
+    namespace = oci.namespace()
+    copy = {
+        "sourceObjectName": "large",
+        "destinationRegion": "us-east-1",
+        "destinationNamespace": namespace,
+        "destinationBucket": tenant.bucket,
+        "destinationObjectName": "large",
+    }
+    oci.call("POST", f"{bucket_path(namespace, tenant.bucket)}/actions/copyObject", copy).expect(202)
+    swift.delete(segments[0]).expect(204)
+    assert swift.read(f"{tenant.bucket}/large") == WHOLE
+
+
+@pytest.mark.parametrize("way", ["policy", "acl"])
+def test_writing_back_the_shown_acl_opens_nothing_more(tenant, swift, way):
+    if way == "policy":
+        set_policy(tenant.s3, tenant.bucket, statement(tenant.bucket, "Allow", "*", "s3:GetObject", "/www/*"))
+    else:
+        tenant.s3.put_bucket_acl(Bucket=tenant.bucket, ACL="public-read")
+    shown = swift.head(tenant.bucket).header("X-Container-Read")
+    assert shown
+    swift.post(tenant.bucket, {"X-Container-Read": shown, "X-Container-Meta-Colour": "red"}).expect(204)
+    swift.anonymous().get(f"{tenant.bucket}/file").expect(401)
 
 
 def test_closing_a_private_container_keeps_the_referer_rules_of_its_links(dialects, tenant, swift):

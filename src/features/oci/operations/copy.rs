@@ -76,14 +76,24 @@ pub(super) async fn copy(request: &Request<'_>, bucket: &BucketName) -> Result<A
     call = with_optional(call, "if-none-match", sent.destination_object_if_none_match_e_tag.as_deref());
     call = with_tier(call, sent.destination_object_storage_tier);
     call = with_customer_key(with_encryption(call, request)?, request, &SOURCE_KEY)?;
+    let is_joined = (source.bucket, source.key) == (destination.bucket, destination.key)
+        && is_large(request, source, sent.source_version_id.as_deref()).await?;
     let amend = |copy: &mut CopyObject| {
-        copy.metadata = metadata;
-        copy.onto_itself = SelfCopy::Updates;
+        // S3 refuses a rewrite that names no change.
+        let is_unchanged = is_joined && metadata == CopyMetadata::Copy;
+        copy.metadata = if is_unchanged { CopyMetadata::Amend(StandardHeaders::default()) } else { metadata };
+        copy.onto_itself = if is_joined { SelfCopy::Rewrites } else { SelfCopy::Updates };
     };
     request.session.run_with(call, amend).await?;
     let mut answer = Answer::empty(StatusCode::ACCEPTED);
     answer.set("opc-work-request-id", work_request::new_id(request));
     Ok(answer)
+}
+
+/// Returns whether a version is a large object. A copy of one stores the joined segments, also under the same name.
+async fn is_large(request: &Request<'_>, object: Object<'_>, version: Option<&str>) -> Result<bool, Refusal> {
+    let head = object.call(Method::HEAD).optional_parameter("versionId", version);
+    Ok(facts(request, with_customer_key(head, request, &SOURCE_KEY_TO_READ)?).await?.large.is_some())
 }
 
 fn check_destination(request: &Request<'_>, sent: &Copy) -> Result<(), Refusal> {

@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use cairn_dialects::{Answer, Call, Refusal, Session};
-use cairn_s3::large_object::{Segment, without_part_count};
+use cairn_s3::large_object::{LargeObject, Segment, without_part_count};
 use cairn_s3::operation::{ListObjectVersions, VersionEntry, VersionListEntry};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::ETag;
@@ -128,7 +128,13 @@ impl Contents {
 
     /// Leaves out the objects that the remaining versions of `path` name. A POST makes a version with the same segments.
     async fn spare_other_versions(&mut self, session: &Session<'_>, path: &ObjectPath) -> Result<(), S3Error> {
-        for version in manifest_versions(session, path).await? {
+        for (version, kind) in manifest_versions(session, path).await? {
+            if let LargeObject::Dynamic { container, prefix } = kind {
+                let is_outside =
+                    |one: &Named| one.path.container != container || !one.path.key.as_str().starts_with(&prefix);
+                self.segments.retain(is_outside);
+                continue;
+            }
             let reading = Reading { path, version: Some(&version), manifests: Manifests::Keep };
             let Some(other) = Self::of(session, reading).await? else { continue };
             self.segments.retain(|segment| !other.segments.contains(segment));
@@ -138,8 +144,8 @@ impl Contents {
     }
 }
 
-/// Returns the ids of the versions of `path` that are manifests.
-async fn manifest_versions(session: &Session<'_>, path: &ObjectPath) -> Result<Vec<String>, S3Error> {
+/// Returns the id and the kind of each version of `path` that is a manifest.
+async fn manifest_versions(session: &Session<'_>, path: &ObjectPath) -> Result<Vec<(String, LargeObject)>, S3Error> {
     let call = Call::on_bucket(Method::GET, &path.container)
         .parameter("versions", "")
         .parameter("prefix", path.key.as_str())
@@ -152,7 +158,7 @@ async fn manifest_versions(session: &Session<'_>, path: &ObjectPath) -> Result<V
             VersionListEntry::Version(VersionEntry::Object { version_id, object, .. })
                 if object.key == path.key.as_str() =>
             {
-                versions.extend(object.large.map(|_| version_id.to_string()));
+                versions.extend(object.large.map(|manifest| (version_id.to_string(), manifest.object)));
             }
             VersionListEntry::Version(VersionEntry::DeleteMarker { key, .. }) if key == path.key.as_str() => {}
             // The key itself is listed before all longer ones.

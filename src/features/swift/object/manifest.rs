@@ -22,7 +22,7 @@ use http_body_util::BodyExt;
 use serde_json::{Value, json};
 
 use super::copy::{CopyEnds, without_empty};
-use super::read::{Found, Reading};
+use super::read::{Found, Manifests, Reading};
 use super::sent_manifest::parse_sent;
 use super::write::{created, new_object_call, store};
 use super::{STORED_HEADERS, shown_etag};
@@ -167,7 +167,11 @@ pub(super) async fn copy(request: &Request<'_>, ends: &CopyEnds) -> Result<Optio
         Some(LargeObject::Dynamic { .. }) if found.facts.size > 0 => {
             return Err(Refusal::not_implemented("A copy of a dynamic manifest that has bytes of its own"));
         }
-        Some(LargeObject::Dynamic { container, prefix }) => NewManifest::Dynamic { bucket: container, prefix },
+        Some(LargeObject::Dynamic { container, prefix }) => {
+            // This fails if segments are missing. The copy would take the remaining ones for the whole object.
+            Reading { manifests: Manifests::Follow, ..reading }.get(session).await?;
+            NewManifest::Dynamic { bucket: container, prefix }
+        }
         _ => NewManifest::Static {
             segments: read_segments(&mut found).await?.into_iter().map(pinned).collect(),
             etag: None,

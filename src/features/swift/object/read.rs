@@ -7,7 +7,7 @@ use cairn_s3::header::parse_http_date;
 use cairn_s3::large_object::LargeObject;
 use cairn_s3::operation::{GetObject, HeadObject, ObjectRead};
 use cairn_s3::range::{ByteRange, RequestRange};
-use cairn_s3::response::{ObjectFacts, ResponseHead};
+use cairn_s3::response::{ObjectFacts, ObjectType, ResponseHead};
 use cairn_s3::{S3Error, S3ErrorCode};
 use cairn_types::s3::ETag;
 use http::header::{
@@ -43,6 +43,9 @@ pub(super) struct Found {
     pub(super) head: ResponseHead,
     pub(super) facts: Box<ObjectFacts>,
     pub(super) body: ResponseBody,
+    /// Whether a symlink has led to a manifest. `facts` then hide that manifest, or a client that deletes the link would
+    /// also delete the segments of its target.
+    hides_manifest: bool,
 }
 
 pub(super) async fn answer(request: &Request<'_>, path: &ObjectPath) -> Result<Answer, Refusal> {
@@ -172,7 +175,9 @@ impl<'a> Reading<'a> {
 impl Found {
     /// The facts are missing if the key names a style of a picture, which only links of S3 and OSS may use.
     fn new(head: ResponseHead, facts: Option<Box<ObjectFacts>>, body: ResponseBody) -> Result<Self, S3Error> {
-        Ok(Self { head, facts: facts.ok_or(S3ErrorCode::NoSuchKey)?, body })
+        let mut facts = facts.ok_or(S3ErrorCode::NoSuchKey)?;
+        let hides_manifest = facts.object_type == ObjectType::Symlink && facts.large.take().is_some();
+        Ok(Self { head, facts, body, hides_manifest })
     }
 
     /// Returns whether the object is shown as a static large object although it has no manifest.
@@ -180,12 +185,12 @@ impl Found {
     /// Swift's clients compare every other ETag with the MD5 of their download, and report damage if they differ. That
     /// would hit each object that S3 has uploaded in parts, appended to, or encrypted with KMS.
     pub(super) fn poses_as_large(&self) -> bool {
-        self.facts.large.is_none() && self.facts.md5().is_none()
+        self.hides_manifest || (self.facts.large.is_none() && self.facts.md5().is_none())
     }
 
     pub(super) fn into_answer(self) -> Answer {
         let is_static = self.poses_as_large() || self.facts.large == Some(LargeObject::Static);
-        let Self { head: ResponseHead { status, headers: mut of_s3 }, facts, body } = self;
+        let Self { head: ResponseHead { status, headers: mut of_s3 }, facts, body, .. } = self;
         let mut answer = Answer { head: ResponseHead { status, headers: HeaderMap::with_capacity(16) }, body };
         for name in STORED_HEADERS.iter().chain(&[CONTENT_LENGTH, CONTENT_RANGE, LAST_MODIFIED, ACCEPT_RANGES]) {
             if let Some(value) = of_s3.remove(name) {

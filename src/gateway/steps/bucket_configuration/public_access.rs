@@ -14,12 +14,14 @@ use crate::steps::acl::{ResolvedAcl, acl_error};
 pub(crate) fn in_effect(bucket: &BucketAccess) -> PublicAccess {
     let listers = [Group::AllUsers, Group::AuthenticatedUsers];
     let opens_listing = |acl: &Acl| listers.iter().any(|group| acl.grants(&Grantee::Group(*group), Permission::Read));
-    if !bucket.exposure().is_public() {
-        PublicAccess::Private
-    } else if is_open_by_policy(bucket) || bucket.acl.as_ref().is_some_and(opens_listing) {
+    let acl =
+        bucket.acl.as_ref().filter(|_| bucket.ownership.has_acls() && !bucket.public_access_block.ignore_public_acls);
+    if is_open_by_policy(bucket) || acl.is_some_and(opens_listing) {
         PublicAccess::ObjectsAndListing
-    } else {
+    } else if acl.is_some_and(Acl::is_public) {
         PublicAccess::Objects
+    } else {
+        PublicAccess::Private
     }
 }
 
@@ -39,13 +41,18 @@ pub(crate) fn canned_acl(wanted: PublicAccess) -> CannedAcl {
 /// Returns the ACL to store, after the checks of `PutBucketAcl`. The caller has required `s3:PutBucketAcl`.
 pub(crate) async fn acl_to_store(bucket: &AuthorisedBucket, wanted: PublicAccess) -> Result<Option<Bytes>, S3Error> {
     let access = bucket.access();
-    if wanted != PublicAccess::Private {
-        let public = ResolvedAcl::of_change(bucket.exchange(), ReplacementAcl::Oss(OssAcl::PublicRead)).await?;
-        public.require_format_of_copy(bucket.exchange(), &access.owner).await?;
-    } else if is_open_by_policy(access) {
+    if wanted != PublicAccess::Private && wanted == in_effect(access) {
+        // Tools write back the step that they have read. It can stand for less, such as a policy that opens one folder.
+        return Ok(bucket.configuration().settings.acl.clone());
+    }
+    if is_open_by_policy(access) {
         let message =
             "The bucket's policy keeps it public. First change or delete that policy, through S3 or the console.";
         return Err(S3Error::with_message(S3ErrorCode::InvalidBucketState, message));
+    }
+    if wanted != PublicAccess::Private {
+        let public = ResolvedAcl::of_change(bucket.exchange(), ReplacementAcl::Oss(OssAcl::PublicRead)).await?;
+        public.require_format_of_copy(bucket.exchange(), &access.owner).await?;
     } else if !access.acl.as_ref().is_some_and(Acl::is_public) {
         // This succeeds also in a bucket that has ACLs switched off.
         return Ok(bucket.configuration().settings.acl.clone());

@@ -49,7 +49,7 @@ pub(super) enum Task {
     AddRule(RuleOptions),
     /// Do one step of comparing the bucket with its replicas in the caller's bucket. The answer is the new progress, or
     /// `null` if the bucket has no rule for the caller's bucket.
-    Compare { options: ComparisonOptions, progress: Progress },
+    Compare { options: ComparisonOptions, progress: Box<Progress> },
     /// The answer is the canonical id of the bucket's owner if that account is *carried* (also exists in the calling
     /// region). Otherwise the answer is `null`.
     CarriedOwner,
@@ -153,7 +153,7 @@ async fn perform(model: &Model, pair: Pair<'_>, task: Task) -> Result<serde_json
         Task::HasRule => serde_json::to_value(coverage::has_rule(model, pair).await?),
         Task::UnreadableBlobs => serde_json::to_value(coverage::unreadable_blobs(model, pair).await?),
         Task::Compare { options, progress } => {
-            serde_json::to_value(verify::step(model, pair, verify::Asker::OtherRegion, options, progress).await?)
+            serde_json::to_value(verify::step(model, pair, verify::Asker::OtherRegion, options, *progress).await?)
         }
     };
     Ok(answer.expect("strings and numbers always serialise to JSON"))

@@ -117,7 +117,8 @@ async fn step_at_source(
     if source.cluster == cluster {
         step(model, Pair { here: source, there: destination }, Asker::Administrator, options, progress).await
     } else if destination.cluster == cluster {
-        ask(model, Pair { here: destination, there: source }, Task::Compare { options, progress }).await
+        ask(model, Pair { here: destination, there: source }, Task::Compare { options, progress: Box::new(progress) })
+            .await
     } else {
         Err(AdminError::Protected("one of the two buckets must be in this cluster"))
     }

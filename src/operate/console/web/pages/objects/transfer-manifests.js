@@ -1,7 +1,7 @@
 // Keeps a move from breaking Swift's large objects. The manifest of such an object names other objects, its segments,
 // by their keys. The selection can hold these segments too.
 
-import { isError, isTransient } from "../../api/http.js";
+import { ApiError, isTransient } from "../../api/http.js";
 import { mapFew } from "../../lib/tasks.js";
 import { readHead } from "./stored.js";
 
@@ -52,7 +52,7 @@ async function isManifest(place) {
     return "x-cairn-manifest" in (await readHead(place));
   } catch (error) {
     if (isTransient(error)) throw error;
-    // The move itself reports an object that cannot be read.
-    return isError(error, "InvalidSegment");
+    // The move itself reports an object that cannot be read. A manifest that has lost segments gets 409.
+    return error instanceof ApiError && error.status === 409;
   }
 }
