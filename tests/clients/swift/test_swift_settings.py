@@ -95,7 +95,7 @@ def test_swift_is_no_way_out_of_a_compartment_with_a_deny(dialects, tenant):
     ann.put(name).expect(403)
     ann.put(tenant.bucket).expect(202)
     admin.call("account", "set-compartment", account, "/sandbox", "--swift")
-    ann.put(name).expect(201)
+    wait_until(lambda: ann.put(name).expect(201, 403).status == 201, "the gateway of Swift knows the new default")
     assert compartment(dialects, tenant.account, "show", name) == "/sandbox"
 
 
