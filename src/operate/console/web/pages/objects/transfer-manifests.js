@@ -1,7 +1,7 @@
 // Keeps a move from breaking Swift's large objects. The manifest of such an object names other objects, its segments,
 // by their keys. The selection can hold these segments too.
 
-import { ApiError, isTransient } from "../../api/http.js";
+import { ApiError, isError, isTransient } from "../../api/http.js";
 import { mapFew } from "../../lib/tasks.js";
 import { readHead } from "./stored.js";
 
