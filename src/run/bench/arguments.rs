@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
+use crate::keys::FOLDERS;
 use crate::lifecycle::Part;
 use crate::limits::{DIFFERENCES, RUN_TIME_MAX};
 use crate::load::Workload;
@@ -90,6 +91,9 @@ pub(crate) struct RunArguments {
     /// First part of every key. By default, each run has its own.
     #[arg(long, value_parser = prefix)]
     pub(crate) prefix: Option<String>,
+    /// Number of folders below the prefix, over which the keys are spread.
+    #[arg(long, default_value_t = FOLDERS, value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) folders: u64,
     /// Store nothing in advance: an earlier run has put the objects under this prefix.
     #[arg(long, requires = "prefix")]
     pub(crate) stored: bool,
@@ -340,6 +344,8 @@ mod tests {
             ("--stored", false),
             ("--prefix a?b", false),
             ("--operations 0", false),
+            ("--folders 16", true),
+            ("--folders 0", false),
             ("--operations 5 --rate 1", false),
         ] {
             let line = format!("bench run --access-key k {options}");

@@ -94,7 +94,7 @@ fn load_of(arguments: &RunArguments) -> Result<Load> {
     Ok(Load {
         name: format!("{:?} {}", arguments.workload, arguments.size),
         workload: arguments.workload,
-        keys: Arc::new(keys),
+        keys: Arc::new(keys.in_folders(arguments.folders)),
         payload: LoadPayload::new(arguments.size, arguments.payload),
         connections: arguments.connections.max(1),
         threads: arguments.threads.max(1),

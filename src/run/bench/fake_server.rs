@@ -11,6 +11,7 @@ use bytes::Bytes;
 use cairn_s3::RequestHead;
 use cairn_s3::address::Addressing;
 use cairn_s3::auth::{AuthSettings, Claim, ClaimContext, SecretKey, Service, SigV2, SigningKeyCache};
+use cairn_s3::checksum::BodyChecksum;
 use cairn_s3::payload::{PayloadDecoder, PayloadPlan};
 use cairn_types::UnixMillis;
 use http::request::Parts;
@@ -102,15 +103,27 @@ async fn answer_after(
     let (head, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
     let body = verified_body(&head, body);
-    let object = head.uri.path().strip_prefix("/b/").unwrap_or_default().to_owned();
-    let query = head.uri.query().unwrap_or_default().to_owned();
-    Ok(answer(head.method.as_str(), &object, &query, &body, &objects))
+    Ok(answer(&head, &body, &objects))
 }
 
-fn answer(method: &str, object: &str, query: &str, body: &[u8], objects: &Objects) -> Response<Full<Bytes>> {
+fn answer(head: &Parts, body: &[u8], objects: &Objects) -> Response<Full<Bytes>> {
+    let object = head.uri.path().strip_prefix("/b/").unwrap_or_default();
+    let query = head.uri.query().unwrap_or_default();
+    let header = |name, prefix| head.headers.get(name)?.to_str().unwrap().strip_prefix(prefix);
     let mut objects = objects.lock().unwrap();
-    match (method, object) {
+    match (head.method.as_str(), object) {
         ("PUT", "") => response(StatusCode::OK, Bytes::new()),
+        ("PUT", key) if let Some(source) = header("x-amz-copy-source", "/b/") => {
+            // A copy reports its failure after the status 200, as a slow one does in S3.
+            let Some(&len) = objects.get(source) else { return response(StatusCode::OK, "<Error/>".into()) };
+            objects.insert(key.to_owned(), len);
+            response(StatusCode::OK, "<CopyObjectResult/>".into())
+        }
+        ("GET", key) if let Some(range) = header("range", "bytes=") => {
+            let (first, last) = range.split_once('-').unwrap();
+            let end = objects[key].min(last.parse::<usize>().unwrap() + 1);
+            response(StatusCode::PARTIAL_CONTENT, vec![0; end - first.parse::<usize>().unwrap()].into())
+        }
         ("PUT", key) => {
             objects.insert(key.to_owned(), body.len());
             response(StatusCode::OK, Bytes::new())
@@ -175,7 +188,8 @@ fn verified_body(head: &Parts, body: Bytes) -> Vec<u8> {
         panic!("an anonymous request")
     };
     let proof = claim.verify(&SecretKey::new("secret".to_owned()), &SigningKeyCache::new(1)).unwrap().into_body();
-    let mut decoder = PayloadDecoder::new(PayloadPlan::new(proof, &head.headers, None, None).unwrap());
+    let checksum = BodyChecksum::from_headers(&head.headers).unwrap();
+    let mut decoder = PayloadDecoder::new(PayloadPlan::new(proof, &head.headers, checksum, None).unwrap());
     let mut pieces = Vec::new();
     decoder.push(body, &mut pieces).unwrap();
     decoder.finish().unwrap();

@@ -7,16 +7,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::random::Random;
 
-/// The keys are spread over this many prefixes, so that a listing with a delimiter returns many entries.
-pub(crate) const PREFIXES: u64 = 1_000;
+/// By default the keys are spread over this many folders, so that a listing with a delimiter returns a full page.
+pub(crate) const FOLDERS: u64 = 1_000;
 
 /// A set of numbered keys with the prefix `name`. Keys `0..made` were created, and keys `0..taken` were handed out for
-/// deletion.
-#[derive(Debug, Default)]
+/// deletion, or for their only read.
+#[derive(Debug)]
 pub(crate) struct KeySet {
     name: String,
+    folders: u64,
     made: AtomicU64,
     taken: AtomicU64,
+    copies: AtomicU64,
     /// Numbers of the keys that a load with `Workload::Mixed` created and has not deleted yet.
     remembered: Mutex<VecDeque<u64>>,
 }
@@ -24,7 +26,20 @@ pub(crate) struct KeySet {
 impl KeySet {
     /// Creates an empty set of keys with the prefix `name`.
     pub(crate) fn new(name: &str) -> Self {
-        Self { name: name.to_owned(), ..Self::default() }
+        Self {
+            name: name.to_owned(),
+            folders: FOLDERS,
+            made: AtomicU64::default(),
+            taken: AtomicU64::default(),
+            copies: AtomicU64::default(),
+            remembered: Mutex::default(),
+        }
+    }
+
+    /// Spreads the keys over this many folders. Some servers make a directory for each, which adds to the cost of the
+    /// first PUT in a folder.
+    pub(crate) fn in_folders(self, folders: u64) -> Self {
+        Self { folders, ..self }
     }
 
     /// Creates the set of the first `count` keys with the prefix `name`, which an earlier run has stored.
@@ -39,7 +54,17 @@ impl KeySet {
 
     /// Returns the key with this number. The key needs no URL encoding.
     pub(crate) fn key(&self, number: u64) -> String {
-        format!("{}/{:04}/{number:010}", self.name, number % PREFIXES)
+        format!("{}/{:04}/{number:010}", self.name, number % self.folders)
+    }
+
+    /// Returns a new key for a copy. It lies outside the set's prefix, and differs from those of earlier runs.
+    pub(crate) fn key_for_copy(&self) -> String {
+        format!("copy-{}-{}", std::process::id(), self.key(self.copies.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// Returns the number of folders in which keys were created.
+    pub(crate) fn used_folders(&self) -> u64 {
+        self.made().min(self.folders)
     }
 
     /// Returns the number of keys that were created.
@@ -64,8 +89,7 @@ impl KeySet {
         (made > 0).then(|| random.below(made))
     }
 
-    /// Returns the numbers of up to `count` keys for the caller to delete, or `None` if no key is left. Each key is
-    /// handed out only once.
+    /// Returns the numbers of up to `count` keys, or `None` if no key is left. Each key is handed out only once.
     pub(crate) fn take(&self, count: u64) -> Option<std::ops::Range<u64>> {
         let made = self.made();
         let first = self.taken.fetch_add(count, Ordering::Relaxed);
@@ -104,9 +128,10 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_spread_over_the_prefixes() {
+    fn keys_are_spread_over_the_folders() {
         let keys = KeySet::new("list");
         assert_eq!(keys.key(0), "list/0000/0000000000");
         assert_eq!(keys.key(1_001), "list/0001/0000001001");
+        assert_eq!(keys.in_folders(16).key(1_001), "list/0009/0000001001");
     }
 }

@@ -11,6 +11,10 @@ pub const KEPT_BODY_BYTES_MAX: usize = 16 << 20;
 pub const READ_BYTES: usize = 256 << 10;
 /// Length in bytes of one signed chunk, as common clients send them.
 pub const CHUNK_BYTES: usize = 64 << 10;
+/// Length in bytes of one unsigned chunk, as boto3 sends them.
+pub const UNSIGNED_CHUNK_BYTES: usize = 1 << 20;
+/// Length in bytes of the ranges that the workload `range` reads: about a page or the footer of a Parquet file.
+pub const RANGE_BYTES: u64 = 64 << 10;
 /// Longest latency that a histogram can record. Longer latencies are clamped to this value.
 pub const LATENCY_MICROS_MAX: u64 = 600_000_000;
 /// Longest measurement: a year. A much longer time would overflow the clock.

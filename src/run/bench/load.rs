@@ -18,6 +18,12 @@ pub(crate) enum Workload {
     Put,
     /// GetObject with existing keys, in random order.
     Get,
+    /// GetObject with existing keys, each once.
+    GetOnce,
+    /// GetObject of 64 KiB from a random place in an existing object.
+    Range,
+    /// CopyObject from existing keys to new keys.
+    Copy,
     /// HeadObject with existing keys, in random order.
     Head,
     /// DeleteObject with existing keys, each once.

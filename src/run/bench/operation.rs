@@ -14,12 +14,12 @@ use md5::{Digest, Md5};
 use sha2::Sha256;
 
 use crate::connection::{BodyHandling, Connection, HttpAnswer};
-use crate::keys::{KeySet, PREFIXES};
-use crate::limits::DELETE_KEYS;
+use crate::keys::KeySet;
+use crate::limits::{DELETE_KEYS, RANGE_BYTES};
 use crate::load::{Load, PolicyChoice, Workload, largest_policy};
 use crate::pieces::Pieces;
 use crate::random::Random;
-use crate::signature::{EMPTY_SHA256, Signer, UnsignedRequest};
+use crate::signature::{EMPTY_SHA256, Header, Signer, UnsignedRequest};
 use crate::target::BenchTarget;
 
 /// The amount of work that one operation did.
@@ -36,6 +36,10 @@ pub(crate) struct OperationCounts {
 pub(crate) enum Operation {
     Put(u64),
     Get(u64),
+    /// Reads a range from a random place in the object.
+    Range(u64),
+    /// Copies the object to a new key.
+    Copy(u64),
     Head(u64),
     Delete(u64),
     DeleteMany(Range<u64>),
@@ -83,6 +87,9 @@ impl Worker {
         match self.load.workload {
             Workload::Put => Some(Operation::Put(keys.make())),
             Workload::Get => keys.any(&mut self.random).map(Operation::Get),
+            Workload::GetOnce => keys.take(1).map(|taken| Operation::Get(taken.start)),
+            Workload::Range => keys.any(&mut self.random).map(Operation::Range),
+            Workload::Copy => keys.any(&mut self.random).map(Operation::Copy),
             Workload::Head => keys.any(&mut self.random).map(Operation::Head),
             Workload::Delete => keys.take(1).map(|taken| Operation::Delete(taken.start)),
             Workload::DeleteObjects => keys.take(DELETE_KEYS).map(Operation::DeleteMany),
@@ -114,6 +121,8 @@ impl Worker {
         match operation {
             Operation::Put(number) => self.put(*number).await,
             Operation::Get(number) => self.get(*number).await,
+            Operation::Range(number) => self.range(*number).await,
+            Operation::Copy(number) => self.copy(*number).await,
             Operation::Head(number) => self.head(*number).await,
             Operation::Delete(number) => self.delete(*number).await,
             Operation::DeleteMany(numbers) => self.delete_many(numbers.clone()).await,
@@ -250,7 +259,7 @@ impl Worker {
         let path = self.path(number);
         let load = Arc::clone(&self.load);
         let payload = &load.payload;
-        let head = self.signer.sign(&UnsignedRequest {
+        let unsigned = UnsignedRequest {
             method: "PUT",
             path: &path,
             query: "",
@@ -258,7 +267,8 @@ impl Worker {
             decoded_length: payload.decoded_length(),
             body_length: payload.wire_length(),
             extra_headers: "",
-        });
+        };
+        let head = self.signer.sign_with(&unsigned, &payload.checksum_headers());
         let mut request = Pieces::default();
         request.push(head.bytes);
         payload.push_to(&mut request, &self.signer, head.signature);
@@ -275,6 +285,35 @@ impl Worker {
         let answer = self.send("GET", &path, "", BodyHandling::Count).await?;
         expect(&answer, 200)?;
         self.expect_whole(&answer)
+    }
+
+    async fn range(&mut self, number: u64) -> Result<OperationCounts> {
+        let size = self.load.payload.len();
+        let length = size.min(RANGE_BYTES);
+        if length == 0 {
+            bail!("an empty object has no range: raise --size");
+        }
+        let first = self.random.below(size - length + 1);
+        let range = format!("bytes={first}-{}", first + length - 1);
+        let path = self.path(number);
+        let answer = self.send_with("GET", &path, "", &[("range", &range)], BodyHandling::Count).await?;
+        expect(&answer, 206)?;
+        if answer.length != length {
+            bail!("the range has {} bytes instead of {length}", answer.length);
+        }
+        Ok(OperationCounts { items: 1, bytes: length })
+    }
+
+    async fn copy(&mut self, number: u64) -> Result<OperationCounts> {
+        let source = self.path(number);
+        let path = format!("/{}/{}", self.signer.bucket(), self.load.keys.key_for_copy());
+        let answer = self.send_with("PUT", &path, "", &[("x-amz-copy-source", &source)], BodyHandling::Keep).await?;
+        expect(&answer, 200)?;
+        // A slow copy sends its status early, and reports a failure in the body.
+        if !contains(&answer.body, b"<CopyObjectResult") {
+            bail!("the copy failed: {}", shortened(&answer.body));
+        }
+        Ok(OperationCounts { items: 1, bytes: self.load.payload.len() })
     }
 
     async fn head(&mut self, number: u64) -> Result<OperationCounts> {
@@ -339,8 +378,8 @@ impl Worker {
 
     /// Checks that a complete listing returned every key.
     fn end_walk(&mut self, by_prefix: bool) -> Result<()> {
-        let made = self.load.keys.made();
-        let expected = if by_prefix { made.min(PREFIXES) } else { made };
+        let keys = &self.load.keys;
+        let expected = if by_prefix { keys.used_folders() } else { keys.made() };
         let seen = std::mem::take(&mut self.walk).seen;
         if seen != expected {
             bail!("the listing returned {seen} of {expected} items");
@@ -353,6 +392,18 @@ impl Worker {
     }
 
     async fn send(&mut self, method: &str, path: &str, query: &str, handling: BodyHandling) -> Result<HttpAnswer> {
+        self.send_with(method, path, query, &[], handling).await
+    }
+
+    /// Sends a request without a body, with more signed headers.
+    async fn send_with(
+        &mut self,
+        method: &str,
+        path: &str,
+        query: &str,
+        headers: &[Header<'_>],
+        handling: BodyHandling,
+    ) -> Result<HttpAnswer> {
         let unsigned = UnsignedRequest {
             method,
             path,
@@ -363,7 +414,7 @@ impl Worker {
             extra_headers: "",
         };
         let mut request = Pieces::default();
-        request.push(self.signer.sign(&unsigned).bytes);
+        request.push(self.signer.sign_with(&unsigned, headers).bytes);
         self.connection.exchange(request, handling).await
     }
 }
@@ -395,7 +446,8 @@ fn delete_document(keys: &KeySet, numbers: Range<u64>) -> String {
     body
 }
 
-/// Returns the query string for a listing. The parameters are sorted by name, as signing requires.
+/// Returns the query string for a listing, as MinIO's clients send it. The parameters are sorted by name, as signing
+/// requires.
 fn list_query(keys: &KeySet, token: Option<&str>, by_prefix: bool) -> String {
     let mut query = String::new();
     if let Some(token) = token {
@@ -404,7 +456,7 @@ fn list_query(keys: &KeySet, token: Option<&str>, by_prefix: bool) -> String {
     if by_prefix {
         query.push_str("delimiter=%2F&");
     }
-    query + "list-type=2&max-keys=1000&prefix=" + &uri_encode(keys.prefix().as_bytes())
+    query + "encoding-type=url&fetch-owner=true&list-type=2&max-keys=1000&prefix=" + &uri_encode(keys.prefix().as_bytes())
 }
 
 /// The number of keys and the continuation token of a ListObjectsV2 page. `parse` only searches the text for XML tags,

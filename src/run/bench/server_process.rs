@@ -159,6 +159,13 @@ impl ClusterProcesses {
         self.processes.iter().map(ProcessEntry::probe).collect()
     }
 
+    /// Returns the CPU time that all processes have used so far, with that of the supervisor.
+    pub(crate) fn cpu_seconds(&self) -> Result<f64> {
+        let supervisor = ServerProbe { pid: Some(self.supervisor.child.id()), metrics: None };
+        let seconds = |probe: ServerProbe| probe.snapshot()?.cpu_seconds.context("a process has no CPU time");
+        self.probes().into_iter().chain([supervisor]).map(seconds).sum()
+    }
+
     pub(crate) fn with_role(&self, role: &str) -> impl Iterator<Item = &ProcessEntry> {
         self.processes.iter().filter(move |entry| entry.role == role)
     }

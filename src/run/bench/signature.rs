@@ -2,7 +2,7 @@
 //!
 //! We do not use the general signer `cairn_s3::auth::sign`, because it hashes every chunk of every request. Here the
 //! payload digests are precomputed, so that the client takes little CPU time away from the server. This signer can also
-//! be simple: our object keys need no URL encoding, and the signed headers are fixed. Both signers share the code that
+//! be simple: our object keys need no URL encoding, and our headers no trimming. Both signers share the code that
 //! derives the signing key.
 
 use std::fmt::Write as _;
@@ -18,7 +18,8 @@ use crate::target::BenchTarget;
 /// The SHA-256 of an empty body.
 pub(crate) const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
-const TOKEN: &str = "x-amz-security-token";
+/// The name of a header in lower case, and its value.
+pub(crate) type Header<'a> = (&'a str, &'a str);
 
 /// A request to be signed.
 pub(crate) struct UnsignedRequest<'a> {
@@ -52,8 +53,6 @@ pub(crate) struct Signer {
     service: &'static str,
     host: String,
     stamp: Stamp,
-    canonical: String,
-    head: String,
 }
 
 /// The parts of a signature that depend on the time.
@@ -71,14 +70,7 @@ impl Signer {
 
     pub(crate) fn of_service(target: &BenchTarget, service: &'static str) -> Self {
         let stamp = Stamp::at(now_seconds(), target, service);
-        Self {
-            service,
-            host: target.endpoint.host_header(),
-            target: target.clone(),
-            stamp,
-            canonical: String::new(),
-            head: String::new(),
-        }
+        Self { service, host: target.endpoint.host_header(), target: target.clone(), stamp }
     }
 
     /// Returns the name of the bucket.
@@ -88,11 +80,13 @@ impl Signer {
 
     /// Signs a request head with the current time.
     pub(crate) fn sign(&mut self, request: &UnsignedRequest<'_>) -> SignedHead {
+        self.sign_with(request, &[])
+    }
+
+    /// Signs a request head that has more headers, such as `x-amz-copy-source`.
+    pub(crate) fn sign_with(&mut self, request: &UnsignedRequest<'_>, headers: &[Header<'_>]) -> SignedHead {
         self.refresh(now_seconds());
-        let signature = self.signature(request);
-        self.head.clear();
-        self.write_head(request, &signature).expect("writing to a string does not fail");
-        SignedHead { bytes: Bytes::copy_from_slice(self.head.as_bytes()), signature }
+        self.head(request, headers)
     }
 
     /// Returns the signature of a chunk. `previous` is the signature of the previous chunk.
@@ -110,48 +104,41 @@ impl Signer {
         }
     }
 
-    fn signature(&mut self, request: &UnsignedRequest<'_>) -> String {
-        let date_time = &self.stamp.date_time;
-        self.canonical.clear();
+    /// Returns the signature. `names` has the names of the sorted `headers`, separated by semicolons.
+    fn signature(&self, request: &UnsignedRequest<'_>, headers: &[Header<'_>], names: &str) -> String {
         let UnsignedRequest { method, path, query, payload, .. } = request;
-        write!(
-            self.canonical,
-            "{method}\n{path}\n{query}\nhost:{}\nx-amz-content-sha256:{payload}\nx-amz-date:{date_time}\n",
-            self.host
-        )
-        .and_then(|()| match request.decoded_length {
-            Some(length) => writeln!(self.canonical, "x-amz-decoded-content-length:{length}"),
-            None => Ok(()),
-        })
-        .and_then(|()| match &self.target.session_token {
-            Some(token) => write!(self.canonical, "{TOKEN}:{token}\n\n{};{TOKEN}\n{payload}", signed_headers(request)),
-            None => write!(self.canonical, "\n{}\n{payload}", signed_headers(request)),
-        })
-        .expect("writing to a string does not fail");
-        let hash = hex::encode(Sha256::digest(self.canonical.as_bytes()));
-        self.stamp.key.sign(format!("AWS4-HMAC-SHA256\n{date_time}\n{}\n{hash}", self.stamp.scope).as_bytes())
+        let mut canonical = format!("{method}\n{path}\n{query}\n");
+        canonical.extend(headers.iter().flat_map(|&(name, value)| [name, ":", value, "\n"]));
+        canonical.extend(["\n", names, "\n", payload]);
+        let hash = hex::encode(Sha256::digest(canonical));
+        let Stamp { date_time, scope, key, .. } = &self.stamp;
+        key.sign(format!("AWS4-HMAC-SHA256\n{date_time}\n{scope}\n{hash}").as_bytes())
     }
 
-    fn write_head(&mut self, request: &UnsignedRequest<'_>, signature: &str) -> std::fmt::Result {
-        let UnsignedRequest { method, path, query, payload, body_length, extra_headers, .. } = request;
+    fn head(&self, request: &UnsignedRequest<'_>, more: &[Header<'_>]) -> SignedHead {
+        let UnsignedRequest { method, path, query, payload, body_length, extra_headers, .. } = *request;
+        let Stamp { date_time, scope, .. } = &self.stamp;
+        let decoded_length = request.decoded_length.map(|length| length.to_string());
+        let mut headers = vec![("host", &*self.host), ("x-amz-content-sha256", payload), ("x-amz-date", date_time)];
+        headers.extend(decoded_length.as_deref().map(|length| ("x-amz-decoded-content-length", length)));
+        headers.extend(self.target.session_token.as_deref().map(|token| ("x-amz-security-token", token)));
+        headers.extend(more);
+        headers.sort_unstable();
+        let names = headers.iter().map(|header| header.0).collect::<Vec<_>>().join(";");
+        let signature = self.signature(request, &headers, &names);
+
         let question = if query.is_empty() { "" } else { "?" };
-        let (access_key, Stamp { date_time, scope, .. }) = (&self.target.access_key, &self.stamp);
-        let head = &mut self.head;
+        let encoding = if decoded_length.is_some() { "Content-Encoding: aws-chunked\r\n" } else { "" };
+        let mut head = format!("{method} {path}{question}{query} HTTP/1.1\r\n");
+        head.extend(headers.iter().flat_map(|&(name, value)| [name, ": ", value, "\r\n"]));
         write!(
             head,
-            "{method} {path}{question}{query} HTTP/1.1\r\nHost: {}\r\nx-amz-date: {date_time}\r\n",
-            self.host
-        )?;
-        write!(head, "x-amz-content-sha256: {payload}\r\nContent-Length: {body_length}\r\n")?;
-        if let Some(length) = request.decoded_length {
-            write!(head, "x-amz-decoded-content-length: {length}\r\nContent-Encoding: aws-chunked\r\n")?;
-        }
-        let signed = signed_headers(request);
-        write!(head, "Authorization: AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={signed}")?;
-        match &self.target.session_token {
-            Some(token) => write!(head, ";{TOKEN}, Signature={signature}\r\n{TOKEN}: {token}\r\n{extra_headers}\r\n"),
-            None => write!(head, ", Signature={signature}\r\n{extra_headers}\r\n"),
-        }
+            "Content-Length: {body_length}\r\n{encoding}Authorization: AWS4-HMAC-SHA256 Credential={}/{scope}, \
+             SignedHeaders={names}, Signature={signature}\r\n{extra_headers}\r\n",
+            self.target.access_key
+        )
+        .expect("writing to a string does not fail");
+        SignedHead { bytes: Bytes::from(head), signature }
     }
 }
 
@@ -162,13 +149,6 @@ impl Stamp {
         let key = SigningKey::derive(&target.secret_key, date, &target.region, service);
         let scope = format!("{date}/{}/{service}/aws4_request", target.region);
         Self { second, date_time, scope, key }
-    }
-}
-
-fn signed_headers(request: &UnsignedRequest<'_>) -> &'static str {
-    match request.decoded_length {
-        Some(_) => "host;x-amz-content-sha256;x-amz-date;x-amz-decoded-content-length",
-        None => "host;x-amz-content-sha256;x-amz-date",
     }
 }
 
@@ -204,7 +184,8 @@ mod tests {
             body_length: 0,
             extra_headers: "",
         };
-        assert_eq!(signer.signature(&request), "fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543");
+        let signature = signer.head(&request, &[]).signature;
+        assert_eq!(signature, "fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543");
     }
 
     /// The chunks from the example of a chunked upload in the S3 documentation.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cairn_s3::auth::SecretKey;
+use clap::ValueEnum;
 
 use crate::drive::{drive, make_bucket};
 use crate::fake_server::FakeServer;
@@ -63,7 +64,7 @@ fn every_workload_runs_against_a_server_without_an_error() {
 
 #[test]
 fn every_payload_mode_stores_the_same_bytes() {
-    for mode in [PayloadSigning::Unsigned, PayloadSigning::Signed, PayloadSigning::Chunked] {
+    for &mode in PayloadSigning::value_variants() {
         let server = FakeServer::start(Duration::ZERO);
         let payload = LoadPayload::new(ByteSize(200_000), mode);
         let puts = Load { payload, ..load(Workload::Put, Stop::Operations(3)) };
@@ -71,6 +72,40 @@ fn every_payload_mode_stores_the_same_bytes() {
         assert_eq!((outcome.operations, outcome.bytes), (3, 600_000), "{mode:?}: {:?}", outcome.first_error);
         assert_eq!(server.stored_lengths(), [200_000; 3], "{mode:?}");
     }
+}
+
+#[test]
+fn get_once_ends_when_it_has_read_every_key() {
+    let server = FakeServer::start(Duration::ZERO);
+    let gets = Load { workload: Workload::GetOnce, stop: Stop::Operations(100), ..after_puts(&server, 9) };
+    server.forget_one();
+    let outcome = drive(&gets, &target(&server)).unwrap();
+    assert_eq!((outcome.operations, outcome.errors), (8, 1));
+}
+
+#[test]
+fn a_range_lies_within_its_object() {
+    for (size, length) in [(1, 1), (65_536, 65_536), (65_537, 65_536), (200_000, 65_536)] {
+        let server = FakeServer::start(Duration::ZERO);
+        let payload = LoadPayload::new(ByteSize(size), PayloadSigning::Unsigned);
+        let puts = Load { payload, ..load(Workload::Put, Stop::Operations(1)) };
+        drive(&puts, &target(&server)).unwrap();
+        let ranges = Load { workload: Workload::Range, stop: Stop::Operations(20), ..puts };
+        let outcome = drive(&ranges, &target(&server)).unwrap();
+        assert_eq!((outcome.bytes, outcome.first_error), (20 * length, None), "{size}");
+    }
+}
+
+#[test]
+fn each_copy_gets_a_new_key_and_a_late_failure_is_an_error() {
+    let server = FakeServer::start(Duration::ZERO);
+    let copies = Load { workload: Workload::Copy, stop: Stop::Operations(5), ..after_puts(&server, 2) };
+    let outcome = drive(&copies, &target(&server)).unwrap();
+    assert_eq!((outcome.bytes, outcome.first_error), (500_000, None));
+    assert_eq!(server.stored_lengths(), [100_000; 7]);
+    server.forget_all();
+    let outcome = drive(&copies, &target(&server)).unwrap();
+    assert_eq!((outcome.operations, outcome.errors), (0, 5));
 }
 
 #[test]

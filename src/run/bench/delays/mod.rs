@@ -1,4 +1,4 @@
-//! Measures how long a stop, a failover and a change of credentials take
+//! Measures how long a stop, a failover and a change of credentials take, and the CPU time of an idle cluster
 //! (docs/internals/benchmarks-features.md).
 //!
 //! Tests check that these things happen, but a busy machine would break a limit on their time. So the times are
@@ -8,6 +8,7 @@ mod clients;
 
 use std::fs;
 use std::process::{Command, Stdio};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -27,6 +28,10 @@ const DISKS: usize = 6;
 const GATEWAYS: usize = 2;
 /// Each bucket lands in a random one of eight shards, so 40 buckets almost surely reach a shard of the killed node.
 const BUCKETS: usize = 40;
+/// Storage nodes poll all shards for a minute after their start. The cluster counts as idle after that.
+const SETTLING_TIME: Duration = Duration::from_secs(65);
+/// Long enough for two passes of the most frequent jobs, and for the kernel's steps of 10 ms to hardly matter.
+const IDLE_TIME: Duration = Duration::from_secs(30);
 const NO_PROMISE: &str = "–";
 
 /// Runs `cairn bench delays` and prints its table, one row after each measurement.
@@ -47,6 +52,7 @@ pub(crate) fn run(arguments: &DelaysArguments) -> Result<()> {
     // The promises are X6, X7 and L1 of docs/internals/invariants.md, and those of docs/operate/certificates.md.
     let directory = new_directory()?;
     let cluster = ClusterProcesses::start(&binary, directory.path(), GATEWAYS)?;
+    println!("| CPU of an idle cluster | {:.1} % of a core | {NO_PROMISE} |", idle_percent(&cluster)?);
     print_row("access key deleted, until the other gateway refuses it", delete_key(&cluster), "5 s")?;
     print_row("certificate revoked, until every storage node refuses it", revoke(&cluster), "5 s")?;
     print_row("certificates renewed, until every node presents its new one", renew(&cluster), "10 s")?;
@@ -58,6 +64,15 @@ fn print_row(name: &str, time: Result<Duration>, promise: &str) -> Result<()> {
     let seconds = time.with_context(|| format!("could not measure the row \"{name}\""))?.as_secs_f64();
     println!("| {name} | {seconds:.2} s | {promise} |");
     Ok(())
+}
+
+/// Returns the share of one core that a cluster without clients takes, in percent.
+fn idle_percent(cluster: &ClusterProcesses) -> Result<f64> {
+    thread::sleep(SETTLING_TIME);
+    let before = cluster.cpu_seconds()?;
+    let start = Instant::now();
+    thread::sleep(IDLE_TIME);
+    Ok(100.0 * (cluster.cpu_seconds()? - before) / start.elapsed().as_secs_f64())
 }
 
 /// Deletes an access key through the first gateway. Returns the time until the second gateway refuses the key.

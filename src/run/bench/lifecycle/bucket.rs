@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 
 use crate::drive::{checked, make_bucket, run_request};
-use crate::keys::{KeySet, PREFIXES};
+use crate::keys::{FOLDERS, KeySet};
 use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
 use crate::payload::{LoadPayload, PayloadSigning};
 use crate::size::ByteSize;
@@ -52,7 +52,7 @@ impl Bucket {
     /// Sets 1,000 rules, one for each prefix of the keys. Every object has a rule, and none is due.
     pub(super) fn set_distant_rules(&self) -> Result<()> {
         let action = "<Expiration><Days>3650</Days></Expiration>";
-        let rules = (0..PREFIXES).map(|number| rule(&format!("{}{number:04}/", self.puts.keys.prefix()), action));
+        let rules = (0..FOLDERS).map(|number| rule(&format!("{}{number:04}/", self.puts.keys.prefix()), action));
         self.set_rules(&rules.collect::<String>())
     }
 

@@ -12,7 +12,7 @@ use cairn_types::{KIB, UnixMillis};
 use super::figures::{Backlog, Cpu, Feed, Lag, Verified};
 use super::regions::{Compared, Regions};
 use crate::drive::{checked, make_bucket, run_request};
-use crate::keys::{KeySet, PREFIXES};
+use crate::keys::{FOLDERS, KeySet};
 use crate::limits::DIFFERENCES;
 use crate::load::{Load, Pace, Stop, Workload};
 use crate::outcome::Latencies;
@@ -151,9 +151,9 @@ impl<'a> Bench<'a> {
         let route = self.regions.replicate(&load)?;
         checked(&load, &route.source)?;
         route.wait_in_step()?;
-        // Spread the deleted keys evenly over the bucket. Key number n has the prefix n % `PREFIXES`, and keys sort by
+        // Spread the deleted keys evenly over the bucket. Key number n has the prefix n % `FOLDERS`, and keys sort by
         // prefix. So the numbers 0, 100, 200, …, 900 give evenly spaced keys, even in a bucket with a million keys.
-        let step = versions.min(PREFIXES) / DIFFERENCES;
+        let step = versions.min(FOLDERS) / DIFFERENCES;
         run_request(&load, &route.destination, async |worker| {
             for index in 0..DIFFERENCES {
                 worker.delete_version(index * step).await?;

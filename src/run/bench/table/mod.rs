@@ -38,7 +38,7 @@ pub(crate) struct TableRow {
 impl TableRow {
     pub(crate) fn new(load: &Load, outcome: LoadOutcome) -> Self {
         let counts_items = load.workload == Workload::DeleteObjects;
-        Self { outcome, counts_items, stores: load.workload == Workload::Put }
+        Self { outcome, counts_items, stores: matches!(load.workload, Workload::Put | Workload::Copy) }
     }
 
     /// Returns the divisor for per-operation costs: the number of keys for DeleteObjects, otherwise the number of
