@@ -37,7 +37,7 @@ use crate::bucket_view::BucketView;
 use crate::checksum::{decrypt_part_state, sealed};
 use crate::error::{ObjectError, StageError};
 use crate::objects::Objects;
-use crate::stage::{BodySeal, Md5Need, StageTarget, Staged};
+use crate::stage::{BodySeal, KnownDigests, Md5Need, StageTarget, Staged};
 
 /// The object key that an arrival writes to, and the sender of the arrival.
 #[derive(Clone, Debug)]
@@ -114,7 +114,7 @@ impl Objects {
             checksum: None,
             seal,
         };
-        self.stage_body(target, bytes, self.0.settings.inline_bytes(), Md5Need::None)
+        self.stage_body(target, bytes, self.0.settings.inline_bytes(), Md5Need::None, KnownDigests::NONE)
     }
 
     /// Creates the arriving version. If the bucket already has the version, merges the arriving tags, ACL and lock into

@@ -10,13 +10,25 @@ use cairn_catalog::command::PartState;
 use cairn_catalog::rows::{BodyFacts, Checksum, ChecksumOrigin, PartRow, SecretChecksums};
 use cairn_encryption::{ChecksumKey, Damaged, PartSalt, SealingKey};
 use cairn_runtime::Entropy;
-use cairn_s3::checksum::ChecksumValue;
+use cairn_s3::checksum::{ChecksumValue, Md5Digest};
 use cairn_types::record::Record;
 use cairn_types::s3::ChecksumType;
 
 /// Returns the value of a stored checksum, or `None` if the value has the wrong length for its algorithm.
 pub fn checksum_value(checksum: &Checksum) -> Option<ChecksumValue> {
     ChecksumValue::from_bytes(checksum.algorithm, &checksum.value)
+}
+
+/// Returns the digest that an ETag spells, or `None` unless the text is 32 hex digits.
+pub(crate) fn parse_md5(text: &str) -> Option<Md5Digest> {
+    if text.len() != 32 || !text.is_ascii() {
+        return None;
+    }
+    let mut digest = [0; 16];
+    for (place, byte) in digest.iter_mut().enumerate() {
+        *byte = u8::from_str_radix(text.get(2 * place..2 * place + 2)?, 16).ok()?;
+    }
+    Some(Md5Digest(digest))
 }
 
 pub(crate) fn stored_checksum(value: &ChecksumValue, kind: ChecksumType, origin: ChecksumOrigin) -> Checksum {

@@ -146,6 +146,7 @@ CORE_ON_A_CLUSTER = {
     "test_buckets.py",
     "test_cached_buckets.py",
     "test_copy_delete.py",
+    "test_copy_digests.py",
     "test_guards.py",
     "test_iam.py::test_races_leave_no_double_and_no_dangling_name",
     "test_listing.py",

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::command::KeyScope;
-use cairn_catalog::query::{BodyRange, Delivery, LookupTarget, LookupVersion, PartFound, VersionFound};
+use cairn_catalog::query::{BodyRange, Delivery, LookupTarget, LookupVersion, PartFound, PartRows, VersionFound};
 use cairn_catalog::rows::{BodyFacts, PartIndex, PartPlace, PartRow, UploadPlace, VersionKind, VersionRow};
 use cairn_encryption::{SealingKey, SegmentLengths};
 use cairn_metadata::{OpenRead, Route};
@@ -183,6 +183,22 @@ impl OpenVersion {
         let algorithm = self.found.version.facts.checksums.first().map(|checksum| checksum.algorithm);
         let part = decrypt_part_checksums(part, self.key.as_ref()).map_err(StreamError::Sealed)?;
         Ok(part.checksums.iter().find(|checksum| Some(checksum.algorithm) == algorithm).and_then(checksum_value))
+    }
+
+    /// Looks up the row of a part, and decrypts its checksums. Returns `None` if the row is gone or cannot be read.
+    pub(crate) async fn part_row(&self, number: u16) -> Option<PartRow> {
+        let place = self.upload_place()?;
+        let query = PartRows {
+            scope: self.scope.clone(),
+            upload: place.upload,
+            after: number.checked_sub(1)?,
+            max: 1,
+            home: place.home.clone(),
+            ..PartRows::default()
+        };
+        let page = self.core.ask(&self.scope, query).await.ok()?;
+        let row = page.parts.into_iter().find(|row| row.number == number)?;
+        decrypt_part_checksums(row.part, self.key.as_ref()).ok()
     }
 
     /// Returns the row of the version, which may be a delete marker.

@@ -12,6 +12,7 @@ use cairn_s3::checksum::{Md5, Md5Digest};
 use cairn_types::s3::ChecksumAlgorithm;
 use futures::{Stream, StreamExt};
 
+use super::known::KnownDigests;
 use super::measured::{Measured, Tally};
 use super::{BodySeal, SealedETag};
 use crate::error::StageError;
@@ -158,13 +159,14 @@ where
 pub(super) struct Encryptor {
     sealer: Sealer,
     etag: SealedETag,
-    sums: Option<(Tally, Md5)>,
+    /// The MD5 is `None` if the tally knows it.
+    sums: Option<(Tally, Option<Md5>)>,
     measured: Option<Measured>,
 }
 
 impl Encryptor {
-    pub(super) fn new(seal: BodySeal, requested_checksum: Option<ChecksumAlgorithm>) -> Self {
-        let sums = Some((Tally::new(requested_checksum), Md5::new()));
+    pub(super) fn new(seal: BodySeal, requested_checksum: Option<ChecksumAlgorithm>, known: &KnownDigests) -> Self {
+        let sums = Some((Tally::new(requested_checksum, known), known.md5.is_none().then(Md5::new)));
         Self { sealer: Sealer::new(seal.cipher), etag: seal.etag, sums, measured: None }
     }
 
@@ -182,7 +184,9 @@ impl Encryptor {
     fn push(&mut self, piece: &Bytes, stored: &mut impl Extend<Bytes>) {
         if let Some((tally, md5)) = &mut self.sums {
             tally.update(piece);
-            md5.update(piece);
+            if let Some(md5) = md5 {
+                md5.update(piece);
+            }
         }
         self.sealer.push(piece, stored);
     }
@@ -190,7 +194,7 @@ impl Encryptor {
     /// Ends the body and returns the last encrypted bytes. Returns `None` if called again.
     fn finish(&mut self) -> Option<Bytes> {
         let (tally, md5) = self.sums.take()?;
-        let mut measured = tally.finish(Some(md5.finish()));
+        let mut measured = tally.finish(md5.map(Md5::finish));
         if self.etag == SealedETag::Opaque {
             measured.opaque_etag = Some(Md5Digest(self.sealer.cipher().entity_tag(&measured.md5().0)));
         }

@@ -5,6 +5,7 @@ use cairn_s3::checksum::{ChecksumHasher, ChecksumValue, Md5Digest};
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, ETagKind};
 use crc_fast::{CrcAlgorithm, Digest};
 
+use super::known::KnownDigests;
 use crate::checksum::stored_checksum;
 
 /// Size, digests and checksums of a body.
@@ -88,52 +89,79 @@ fn computed(value: &ChecksumValue) -> Checksum {
     stored_checksum(value, ChecksumType::FullObject, ChecksumOrigin::Computed)
 }
 
-/// Computes the size and all checksums of a body except its MD5. The MD5 costs more than all others together and is
-/// computed elsewhere.
+/// Computes the size of a body, and all checksums that are not known yet. The MD5 costs more than all others together
+/// and is computed elsewhere.
 pub(super) struct Tally {
     size: u64,
-    crc64_xz: Digest,
-    crc64_nvme: ChecksumHasher,
-    requested_checksum: Option<ChecksumHasher>,
+    known_md5: Option<Md5Digest>,
+    crc64_xz: Sum<u64, Digest>,
+    crc64_nvme: Sum<ChecksumValue, ChecksumHasher>,
+    requested_checksum: Option<Sum<ChecksumValue, ChecksumHasher>>,
+}
+
+/// One checksum of a [`Tally`].
+enum Sum<Value, Hasher> {
+    Known(Value),
+    Computing(Hasher),
+}
+
+impl<Value, Hasher> Sum<Value, Hasher> {
+    fn new(known: Option<Value>, begin: impl FnOnce() -> Hasher) -> Self {
+        known.map_or_else(|| Self::Computing(begin()), Self::Known)
+    }
+
+    fn finish(self, finish: impl FnOnce(Hasher) -> Value) -> Value {
+        match self {
+            Self::Known(value) => value,
+            Self::Computing(hasher) => finish(hasher),
+        }
+    }
 }
 
 impl Tally {
-    pub(super) fn new(requested_checksum: Option<ChecksumAlgorithm>) -> Self {
+    pub(super) fn new(requested_checksum: Option<ChecksumAlgorithm>, known: &KnownDigests) -> Self {
+        let sum = |algorithm| Sum::new(known.checksum(algorithm), || ChecksumHasher::new(algorithm));
         Self {
             size: 0,
-            crc64_xz: Digest::new(CrcAlgorithm::Crc64Xz),
-            crc64_nvme: ChecksumHasher::new(ChecksumAlgorithm::Crc64Nvme),
-            // CRC-64/NVME is computed in any case.
+            known_md5: known.md5,
+            crc64_xz: Sum::new(known.crc64_xz, || Digest::new(CrcAlgorithm::Crc64Xz)),
+            crc64_nvme: sum(ChecksumAlgorithm::Crc64Nvme),
+            // Every body gets a CRC-64/NVME in any case.
             requested_checksum: requested_checksum
                 .filter(|requested_checksum| *requested_checksum != ChecksumAlgorithm::Crc64Nvme)
-                .map(ChecksumHasher::new),
+                .map(sum),
         }
     }
 
     pub(super) fn update(&mut self, bytes: &[u8]) {
         self.size += bytes.len() as u64;
-        self.crc64_xz.update(bytes);
-        self.crc64_nvme.update(bytes);
-        if let Some(requested_checksum) = &mut self.requested_checksum {
+        if let Sum::Computing(crc64_xz) = &mut self.crc64_xz {
+            crc64_xz.update(bytes);
+        }
+        if let Sum::Computing(crc64_nvme) = &mut self.crc64_nvme {
+            crc64_nvme.update(bytes);
+        }
+        if let Some(Sum::Computing(requested_checksum)) = &mut self.requested_checksum {
             requested_checksum.update(bytes);
         }
     }
 
-    pub(super) fn finish(self, md5: Option<Md5Digest>) -> Measured {
+    /// Ends the body. `computed_md5` is `None` if the MD5 is known or not needed.
+    pub(super) fn finish(self, computed_md5: Option<Md5Digest>) -> Measured {
         Measured {
             size: self.size,
-            md5,
+            md5: computed_md5.or(self.known_md5),
             opaque_etag: None,
-            crc64_xz: self.crc64_xz.finalize(),
-            crc64_nvme: self.crc64_nvme.finish(),
-            requested_checksum: self.requested_checksum.map(ChecksumHasher::finish),
+            crc64_xz: self.crc64_xz.finish(|crc| crc.finalize()),
+            crc64_nvme: self.crc64_nvme.finish(ChecksumHasher::finish),
+            requested_checksum: self.requested_checksum.map(|sum| sum.finish(ChecksumHasher::finish)),
         }
     }
 }
 
 /// Measures a complete body.
 pub(super) fn measure_whole(bytes: &[u8], requested_checksum: Option<ChecksumAlgorithm>) -> Measured {
-    let mut tally = Tally::new(requested_checksum);
+    let mut tally = Tally::new(requested_checksum, &KnownDigests::NONE);
     tally.update(bytes);
     tally.finish(Some(Md5Digest::of(bytes)))
 }

@@ -24,6 +24,7 @@ mod confirm;
 mod group;
 mod hashers;
 mod intake;
+mod known;
 mod lengths;
 mod measured;
 mod puts;
@@ -34,6 +35,7 @@ mod turns;
 mod writer;
 
 pub(crate) use hashers::Hashers;
+pub(crate) use known::KnownDigests;
 pub(crate) use measured::Md5Need;
 #[cfg(test)]
 pub(crate) use measured::measure;
@@ -126,7 +128,7 @@ impl Objects {
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Error + Send + 'static,
     {
-        self.stage_body(target, body, inline_bytes, Md5Need::Needed)
+        self.stage_body(target, body, inline_bytes, Md5Need::Needed, KnownDigests::NONE)
     }
 
     pub(crate) async fn stage_body<S, E>(
@@ -135,13 +137,14 @@ impl Objects {
         body: S,
         inline_bytes: u64,
         md5: Md5Need,
+        known: KnownDigests,
     ) -> Result<Staged, StageError<E>>
     where
         S: Stream<Item = Result<Bytes, E>> + Send,
         E: Error + Send + 'static,
     {
         let body = pin!(body);
-        let encryptor = target.seal.clone().map(|seal| Encryptor::new(seal, target.checksum));
+        let encryptor = target.seal.clone().map(|seal| Encryptor::new(seal, target.checksum, &known));
         // The plaintext length decides whether a body is inline. The extra bytes of encryption do not count.
         let overhead = encryptor.as_ref().map_or(0, Encryptor::overhead);
         let inline_max = (inline_bytes + overhead).min(INLINE_BYTES_MAX as u64);
@@ -152,12 +155,12 @@ impl Objects {
             return Ok(Staged::inline(measured, bytes).sealed(checksums));
         }
         // Boxed, so that the `Future` for a small body does not reserve space for the state of a large body.
-        let staged = Box::pin(RunStager::new(Arc::clone(&self.0), &target, md5).take(intake)).await?;
+        let staged = Box::pin(RunStager::new(Arc::clone(&self.0), &target, md5, &known).take(intake)).await?;
         Ok(staged.sealed(checksums))
     }
 
     /// Stages bytes of an existing version as a new body, for CopyObject and UploadPartCopy. The copy gets blobs of its
-    /// own and shares none with its source.
+    /// own and shares none with its source. It computes only the digests that the source's row lacks.
     #[boxed]
     pub async fn stage_copy(
         &self,
@@ -166,9 +169,11 @@ impl Objects {
         range: Range<u64>,
     ) -> Result<Staged, StageError<StreamError>> {
         target.length = Some(range.end - range.start);
+        let known = KnownDigests::of_source(source, &range).await;
         let body = source.stream(range);
         let may_hang = source.version().body.tier().is_some() || source.is_foreign();
-        self.stage(target, if may_hang { body.begun().await } else { body }).await
+        let body = if may_hang { body.begun().await } else { body };
+        self.stage_body(target, body, self.0.settings.inline_bytes(), Md5Need::Needed, known).await
     }
 
     /// Stages bytes that come back from a tier, exactly as they were stored.
@@ -182,7 +187,10 @@ impl Objects {
         let mut intake = Intake::of_stored(target.length, body);
         match intake.read_if_short(inline_bytes).await? {
             Some(bytes) => Ok(Staged::inline(measure_whole(&bytes, None), bytes)),
-            None => Box::pin(RunStager::new(Arc::clone(&self.0), &target, Md5Need::Needed).take(intake)).await,
+            None => {
+                let stager = RunStager::new(Arc::clone(&self.0), &target, Md5Need::Needed, &KnownDigests::NONE);
+                Box::pin(stager.take(intake)).await
+            }
         }
     }
 }

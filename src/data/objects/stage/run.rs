@@ -25,6 +25,7 @@ use super::blob::{BlobFiller, BlobMemory, FilledBlob, memory_of};
 use super::group::Group;
 use super::hashers::{Batch, BodyMd5};
 use super::intake::Intake;
+use super::known::KnownDigests;
 use super::lengths::Lengths;
 use super::measured::{Md5Need, Tally};
 use super::staged::{HeldRun, PublishSignal, Staged};
@@ -64,8 +65,8 @@ struct Sums {
 }
 
 impl RunStager {
-    pub(super) fn new(core: Arc<Core>, target: &StageTarget, md5: Md5Need) -> Self {
-        let md5 = (md5 == Md5Need::Needed).then(|| BodyMd5::new(Arc::clone(&core)));
+    pub(super) fn new(core: Arc<Core>, target: &StageTarget, md5: Md5Need, known: &KnownDigests) -> Self {
+        let md5 = (md5 == Md5Need::Needed && known.md5.is_none()).then(|| BodyMd5::new(Arc::clone(&core)));
         // The run gets an id of its own. It cannot use the id of its first blob, because that blob might have to be
         // written again under another id.
         let run_ticket = core.session.next_blob();
@@ -78,7 +79,7 @@ impl RunStager {
             places: Vec::new(),
             in_flight: VecDeque::new(),
             is_admitted: false,
-            sums: target.seal.is_none().then(|| Sums { tally: Tally::new(target.checksum), md5 }),
+            sums: target.seal.is_none().then(|| Sums { tally: Tally::new(target.checksum, known), md5 }),
             publish_signal: PublishSignal::open(),
             core,
         }

@@ -1,7 +1,8 @@
 //! Server-side copies.
 
+use cairn_s3::checksum::Md5Digest;
 use cairn_test_cluster::key;
-use cairn_types::s3::{ChecksumAlgorithm, Precondition};
+use cairn_types::s3::{ChecksumAlgorithm, ETag, ETagKind, Precondition};
 
 use super::support::{BLOB, body, meta, on_cluster, put};
 use crate::{ObjectError, ReplaceRequest};
@@ -21,6 +22,23 @@ fn a_copy_has_a_run_of_its_own() {
             let copy = cluster.open("copy").await;
             assert_eq!(copy.version().facts.checksums[0].algorithm, ChecksumAlgorithm::Sha256);
             assert!(cluster.get("copy").await.unwrap() == body);
+        }
+    });
+}
+
+#[test]
+fn only_a_copy_of_all_bytes_takes_the_md5_from_the_row() {
+    on_cluster(6, |cluster| async move {
+        let body = body(BLOB + 5, 52);
+        // No computation gives this digest.
+        let marked = Md5Digest([7; 16]);
+        let etag = ETag { kind: ETagKind::Md5, text: marked.to_hex() };
+        let staged = cluster.stage("source", &body).await.unwrap().with_etag(etag);
+        cluster.objects.put(&cluster.bucket, put("source"), &staged).await.unwrap();
+        let source = cluster.open("source").await;
+        for (end, expected) in [(body.len(), marked), (BLOB, Md5Digest::of(&body[..BLOB]))] {
+            let copy = cluster.objects.stage_copy(cluster.target("copy", None), &source, 0..end as u64).await.unwrap();
+            assert_eq!((copy.measured().size, copy.measured().md5()), (end as u64, expected));
         }
     });
 }

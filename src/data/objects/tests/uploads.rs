@@ -8,6 +8,7 @@ use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, Precondition};
 use cairn_types::{MIB, UploadId};
 
 use super::support::{Cluster, body, collect, meta, on_cluster};
+use crate::stage::KnownDigests;
 use crate::{
     CompleteParts, ListRequest, ListedUploadPart, NewUpload, ObjectError, OpenVersion, PutPart, ReadRequest,
     StreamError,
@@ -49,6 +50,25 @@ fn complete(upload: UploadId, parts: Vec<ListedUploadPart>) -> CompleteParts {
         original_is_empty: false,
         part_bytes_min: None,
     }
+}
+
+#[test]
+fn a_copy_knows_the_md5_of_a_range_that_is_exactly_one_part() {
+    on_cluster(6, |cluster| async move {
+        let (first, last) = (body(PART, 58), body(10, 59));
+        let upload = begin(&cluster, None).await;
+        let parts =
+            vec![put_part(&cluster, upload, 2, &first, None).await, put_part(&cluster, upload, 7, &last, None).await];
+        cluster.complete(&complete(upload, parts)).await.unwrap();
+        let source = cluster.open("key").await;
+        let md5 = async |range| KnownDigests::of_source(&source, &range).await.md5;
+        let cut = PART as u64;
+        assert_eq!(md5(0..cut).await, Some(Md5Digest::of(&first)));
+        assert_eq!(md5(cut..cut + 10).await, Some(Md5Digest::of(&last)));
+        for range in [0..cut + 10, 0..10, 1..cut + 1, cut..cut + 9, 0..0] {
+            assert_eq!(md5(range).await, None);
+        }
+    });
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Computes an object's size, ETag and checksums by combining the values of its parts.
 
 use cairn_catalog::rows::{BodyFacts, Checksum, ChecksumOrigin, PartRow, UploadRow};
-use cairn_s3::checksum::{ChecksumValue, Md5Digest, ObjectChecksum, PartChecksum, UploadChecksum, multipart_etag};
+use cairn_s3::checksum::{ChecksumValue, ObjectChecksum, PartChecksum, UploadChecksum, multipart_etag};
 use cairn_types::s3::{ChecksumAlgorithm, ChecksumType, ETag, ETagKind};
 use crc_fast::{CrcAlgorithm, checksum_combine};
 
-use crate::checksum::{checksum_value, stored_checksum};
+use crate::checksum::{checksum_value, parse_md5, stored_checksum};
 use crate::error::ObjectError;
 
 /// Returns the object's size, ETag and checksums. If the client chose a checksum algorithm when it created the upload,
@@ -84,20 +84,11 @@ fn crc64_xz(parts: &[(u16, &PartRow)]) -> Option<u64> {
     })
 }
 
-fn parse_md5(text: &str) -> Option<Md5Digest> {
-    if text.len() != 32 || !text.is_ascii() {
-        return None;
-    }
-    let mut digest = [0; 16];
-    for (place, byte) in digest.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(text.get(2 * place..2 * place + 2)?, 16).ok()?;
-    }
-    Some(Md5Digest(digest))
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{CrcAlgorithm, Md5Digest, PartRow, UploadRow, crc64_xz, multipart_etag, object_facts, parse_md5};
+    use cairn_s3::checksum::Md5Digest;
+
+    use super::{CrcAlgorithm, PartRow, UploadRow, crc64_xz, multipart_etag, object_facts, parse_md5};
     use crate::stage::measure;
 
     fn part(bytes: &[u8]) -> PartRow {
