@@ -269,14 +269,14 @@ impl Gateway {
             if !is_region {
                 request.extensions_mut().insert(busy.unauthenticated_sender());
             }
-            // The rare futures are boxed, so that those of S3 requests keep their size.
+            // Every future is boxed at once. That of an S3 request has 6 KiB, and each wrapper below would copy it.
             let answered = match port {
                 Port::S3 if is_region => Left(self.other_regions().answer_call(state, client, traffic, request)),
-                Port::S3 => Right(Left(answer(self.clone(), state, client, request))),
-                Port::Website => Right(Right(answer_visitor(self.clone(), state, client, request).boxed())),
+                Port::S3 => Right(answer(self.clone(), state, client, request).boxed()),
+                Port::Website => Right(answer_visitor(self.clone(), state, client, request).boxed()),
                 Port::Other(api) => {
                     let request = OtherRequest { api: Arc::clone(api), connection: state, client, request };
-                    Right(Right(answer_other_api(self.clone(), request).boxed()))
+                    Right(answer_other_api(self.clone(), request).boxed())
                 }
                 Port::Console(console) => {
                     let is_local = peer.is_loopback() && !entrance.proxies.sends_proxy_header(peer);

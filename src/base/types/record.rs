@@ -228,7 +228,8 @@ pub trait Record: Default {
     fn merge_fields(&mut self, reader: &mut Reader) -> Result<(), FieldError>;
 
     fn encode(&self) -> Bytes {
-        let mut writer = Writer::default();
+        // An empty vector would grow four times before it has 128 bytes, and most rows and messages are longer.
+        let mut writer = Writer::with_capacity(128);
         self.write_fields(&mut writer);
         writer.into_bytes()
     }

@@ -34,6 +34,7 @@ pub mod inventory;
 pub mod large_object;
 pub mod lifecycle;
 pub mod limits;
+mod lower_hex;
 pub mod lock;
 pub mod logging;
 mod names;

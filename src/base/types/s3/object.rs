@@ -63,7 +63,7 @@ impl ETag {
 
     /// Returns the text with quotes, as headers and most documents show it.
     pub fn quoted(&self) -> String {
-        format!("\"{}\"", self.text)
+        ["\"", &self.text, "\""].concat()
     }
 }
 

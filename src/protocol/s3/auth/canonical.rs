@@ -7,6 +7,7 @@ use http::{HeaderMap, Method};
 use sha2::{Digest, Sha256};
 
 use super::scope::Scope;
+use crate::lower_hex::lower_hex;
 
 /// The only algorithm that is accepted for SigV4 signatures.
 pub(super) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -24,7 +25,7 @@ pub(super) struct CanonicalRequest<'a> {
 impl CanonicalRequest<'_> {
     /// Returns the text over which this request's signature is computed.
     pub(super) fn string_to_sign(&self, date: &str, scope: &Scope) -> String {
-        let hash = hex::encode(Sha256::digest(self.to_bytes()));
+        let hash = lower_hex(&Sha256::digest(self.to_bytes()));
         [ALGORITHM, date, scope.as_str(), &hash].join("\n")
     }
 

@@ -2,6 +2,7 @@
 
 use super::SigningKey;
 use super::scope::Scope;
+use crate::lower_hex::lower_hex;
 
 /// SHA-256 of the empty string. A chunk's signature covers the hash of the chunk's own headers, and in S3 a chunk never
 /// has any.
@@ -28,13 +29,13 @@ impl ChunkChain {
 
     /// Signs the next chunk, given the hash of its bytes.
     pub fn sign_chunk(&mut self, data_sha256: &[u8; 32]) -> &str {
-        let data = hex::encode(data_sha256);
+        let data = lower_hex(data_sha256);
         self.advance("AWS4-HMAC-SHA256-PAYLOAD", &[EMPTY_SHA256, &data])
     }
 
     /// Signs the trailers (headers that follow the last chunk), given the hash of their `name:value` lines.
     pub fn sign_trailer(&mut self, lines_sha256: &[u8; 32]) -> &str {
-        let lines = hex::encode(lines_sha256);
+        let lines = lower_hex(lines_sha256);
         self.advance("AWS4-HMAC-SHA256-TRAILER", &[&lines])
     }
 

@@ -10,6 +10,7 @@ use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 use super::scope::{OSS_TERMINATOR, Scope};
+use crate::lower_hex::lower_hex;
 
 /// The secret of an access key. Has no `Debug` and is wiped when dropped.
 #[derive(Clone)]
@@ -65,7 +66,7 @@ impl SigningKey {
     pub fn sign(&self, message: &[u8]) -> String {
         let mut mac = self.0.clone();
         mac.update(message);
-        hex::encode(mac.finalize().into_bytes())
+        lower_hex(&mac.finalize().into_bytes())
     }
 }
 

@@ -8,6 +8,7 @@ use http::HeaderMap;
 use md5::Digest;
 
 use crate::error::{S3Error, S3ErrorCode};
+use crate::lower_hex::lower_hex;
 
 /// Computes an MD5 incrementally.
 ///
@@ -43,7 +44,7 @@ impl Md5Digest {
     /// Returns the digest in lower-case hex. For an object that was not uploaded in parts, this is normally the ETag
     /// without quotes.
     pub fn to_hex(self) -> String {
-        hex::encode(self.0)
+        lower_hex(&self.0)
     }
 }
 

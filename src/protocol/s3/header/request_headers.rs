@@ -27,6 +27,9 @@ const SDK_ALGORITHM: &str = "x-amz-sdk-checksum-algorithm";
 #[derive(Clone, Debug)]
 pub(crate) struct RequestHeaders<'a> {
     merged: Cow<'a, HeaderMap>,
+    /// Has the [`length_bit`] of each name in `merged`. An operation asks for up to 40 headers, and most are absent.
+    /// This test finds that out without validating and hashing the name.
+    name_lengths: u64,
     is_checksum_open: bool,
     dialect: Dialect,
 }
@@ -46,7 +49,8 @@ impl<'a> RequestHeaders<'a> {
     }
 
     fn merge(dialect: Dialect, sent: &'a HeaderMap, parameters: &[(&str, &str)]) -> Result<Self, S3Error> {
-        let mut headers = Self { merged: Cow::Borrowed(sent), is_checksum_open: false, dialect };
+        let mut headers =
+            Self { merged: Cow::Borrowed(sent), name_lengths: u64::MAX, is_checksum_open: false, dialect };
         if dialect == Dialect::Oss {
             // An OSS signature does not cover these headers.
             for name in sent.keys().filter(|name| is_amz(name.as_str())) {
@@ -73,6 +77,7 @@ impl<'a> RequestHeaders<'a> {
         }
         headers.check_size(sent)?;
         headers.remove_empty();
+        headers.name_lengths = headers.merged.keys().fold(0, |bits, name| bits | length_bit(name.as_str()));
         Ok(headers)
     }
 
@@ -154,6 +159,9 @@ impl<'a> RequestHeaders<'a> {
     /// A header that both dialects have is asked for by S3's name, here and in the functions below.
     pub(crate) fn bytes(&self, name: &'static str) -> Result<Option<&[u8]>, S3Error> {
         let name = self.dialect.header(name);
+        if self.name_lengths & length_bit(name) == 0 {
+            return Ok(None);
+        }
         let mut values = self.merged.get_all(name).iter();
         let first = values.next();
         if values.next().is_some() {
@@ -175,8 +183,13 @@ impl<'a> RequestHeaders<'a> {
     }
 
     pub(crate) fn has(&self, name: &'static str) -> bool {
-        self.merged.contains_key(self.dialect.header(name))
+        let name = self.dialect.header(name);
+        self.name_lengths & length_bit(name) != 0 && self.merged.contains_key(name)
     }
+}
+
+fn length_bit(name: &str) -> u64 {
+    1 << (name.len() % 64)
 }
 
 /// Returns whether the headers announce a body of at least one byte, or of unknown length.
