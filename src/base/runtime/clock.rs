@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use cairn_types::UnixMillis;
 
-use crate::limits::WAKE_UP_INTERVAL;
+use crate::limits::{LONG_WAKE_UP_INTERVAL, WAKE_UP_INTERVAL};
 
 /// A point in monotonic time.
 pub type Instant = tokio::time::Instant;
@@ -37,8 +37,8 @@ pub struct Clock(Arc<Shared>);
 
 struct Shared {
     wall: Arc<dyn WallClock>,
-    /// The time of the first call of [`Clock::sleep_about`]. That method wakes up at this time plus a multiple of
-    /// `WAKE_UP_INTERVAL`.
+    /// [`Clock::sleep_about`] wakes up at this time plus a multiple of `WAKE_UP_INTERVAL`. Unless the constructor sets
+    /// the time, the first call of that method does.
     origin: OnceLock<Instant>,
 }
 
@@ -46,6 +46,15 @@ impl Clock {
     /// Creates a clock that takes its wall-clock time from `wall`.
     pub fn new(wall: Arc<dyn WallClock>) -> Self {
         Self(Arc::new(Shared { wall, origin: OnceLock::new() }))
+    }
+
+    /// Like [`Clock::new`], but periodic tasks wake up together with those of the machine's other processes. Their
+    /// messages then find the receiver awake, and their reads share a round of heartbeats. Different machines have
+    /// started at different times, so a large cluster does not call its leaders all at once.
+    pub(crate) fn in_step_with_machine(wall: Arc<dyn WallClock>) -> Self {
+        let excess = wall.since_boot().as_nanos() % LONG_WAKE_UP_INTERVAL.as_nanos();
+        let origin = Instant::now() - Duration::from_nanos(excess as u64);
+        Self(Arc::new(Shared { wall, origin: origin.into() }))
     }
 
     /// Returns the monotonic time.
@@ -84,6 +93,9 @@ impl Clock {
     /// [`WAKE_UP_INTERVAL`], so that all periodic tasks wake up together. This saves CPU time, because waking a thread
     /// costs more than the work of most of these tasks.
     ///
+    /// A multiple of [`LONG_WAKE_UP_INTERVAL`] ends at such a multiple, if necessary one `WAKE_UP_INTERVAL` earlier. So
+    /// a sleep of 2 s takes between 1.25 and 2.25 s, and a task that needs little time runs every 2 s.
+    ///
     /// # Cancel safety
     /// Cancel-safe.
     pub async fn sleep_about(&self, duration: Duration) {
@@ -92,7 +104,9 @@ impl Clock {
         }
         let origin = *self.0.origin.get_or_init(|| self.now());
         let latest = self.now() + duration + WAKE_UP_INTERVAL / 2;
-        let excess = (latest - origin).as_nanos() % WAKE_UP_INTERVAL.as_nanos();
+        let is_long = duration.as_nanos().is_multiple_of(LONG_WAKE_UP_INTERVAL.as_nanos());
+        let interval = if is_long { LONG_WAKE_UP_INTERVAL } else { WAKE_UP_INTERVAL };
+        let excess = (latest - origin).as_nanos() % interval.as_nanos();
         self.sleep_until(latest - Duration::from_nanos(excess as u64)).await;
     }
 
@@ -109,8 +123,12 @@ impl Clock {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
     use std::time::Duration;
 
+    use futures::future::{join, join_all};
+
+    use super::Clock;
     use crate::Context;
     use crate::sim::SimWorld;
 
@@ -120,12 +138,30 @@ mod tests {
             let clock = Context::current().clock;
             clock.sleep_about(Duration::from_secs(1)).await;
             let began = clock.now();
-            let ends = [0, 30, 240, 260, 700].map(async |delay| {
+            let end = async |delay, duration| {
                 clock.sleep(Duration::from_millis(delay)).await;
-                clock.sleep_about(Duration::from_secs(2)).await;
+                clock.sleep_about(Duration::from_millis(duration)).await;
                 (clock.now() - began).as_millis()
+            };
+            let long = join_all([0, 30, 240, 260, 700, 760].map(|delay| end(delay, 2_000)));
+            let short = join_all([0, 30, 240, 260, 700, 760].map(|delay| end(delay, 500)));
+            let (long, short) = join(long, short).await;
+            assert_eq!(long, [2_000, 2_000, 2_000, 2_000, 2_000, 3_000]);
+            assert_eq!(short, [500, 500, 500, 1_000, 1_000, 1_500]);
+        });
+    }
+
+    #[test]
+    fn processes_that_start_at_different_times_on_one_machine_wake_up_together() {
+        SimWorld::run(1, |_| async {
+            let machine = Context::current().clock;
+            let ends = [0, 130, 610].map(async |delay| {
+                machine.sleep(Duration::from_millis(delay)).await;
+                let process = Clock::in_step_with_machine(Arc::clone(&machine.0.wall));
+                process.sleep_about(Duration::from_secs(2)).await;
+                machine.since_boot().subsec_millis()
             });
-            assert_eq!(futures::future::join_all(ends).await, [2_000, 2_000, 2_000, 2_500, 2_500]);
+            assert_eq!(join_all(ends).await, [0, 0, 0]);
         });
     }
 }

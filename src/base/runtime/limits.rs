@@ -8,6 +8,9 @@ pub const ABORT_WAIT: Duration = Duration::from_secs(1);
 
 /// `Clock::sleep_about` ends at a multiple of this time, so that the periodic tasks of a process wake up together.
 pub const WAKE_UP_INTERVAL: Duration = Duration::from_millis(500);
+/// Sleeps of whole seconds end at a multiple of this time, so that a process without faster tasks wakes up only once a
+/// second.
+pub const LONG_WAKE_UP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Requests must succeed while every sync takes up to this long. Cloud disks stall for several seconds at a time.
 pub const SLOW_SYNC_MAX: Duration = Duration::from_secs(15);
@@ -37,6 +40,11 @@ pub const KV_READ_THREADS: usize = 4;
 /// Threads of one key-value engine for slow work: large writes, stalled writes, flushes, and replacing rows in bulk.
 /// They are separate from the read threads, so that a stalled write delays no read.
 pub const KV_WRITE_THREADS: usize = 3;
+/// A brief call wakes no thread if one was woken, or began a brief call, within this time. A read from the page cache
+/// takes far less, and a read from a disk more.
+pub const BRIEF_CALL_TIME: Duration = Duration::from_micros(100);
+/// Such a call wakes a thread after all if it waits this long. It is the resolution of the timers.
+pub const BRIEF_CALL_WAIT_MAX: Duration = Duration::from_millis(1);
 /// Capacity of the queue of each of an engine's two thread pools.
 pub const KV_QUEUE_MAX: usize = 1_024;
 /// Free space that an engine needs: the size of all its write buffers. They are smaller on a device below 1 GiB.

@@ -183,7 +183,7 @@ impl Activity {
             if let Some(peers) = cluster.survey().await {
                 self.peers.send_replace(peers);
             }
-            self.context.clock.sleep(SURVEY_PAUSE).await;
+            self.context.clock.sleep_about(SURVEY_PAUSE).await;
         }
     }
 }

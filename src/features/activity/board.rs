@@ -1,9 +1,8 @@
 //! Keeps the reports of gateways in memory, and answers readers.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use cairn_runtime::select::select;
+use cairn_runtime::select::select3;
 use cairn_runtime::{Context, Instant, boxed, watch};
 use parking_lot::Mutex;
 
@@ -65,7 +64,7 @@ impl Board {
                     queue.last_read = now;
                 }
                 let has_news = |state: &State| state.traces.get(&trace).is_none_or(|queue| !queue.is_empty());
-                self.wait(&self.new_batch, READ_WAIT_MAX, &has_news).await;
+                self.wait(&self.new_batch, self.context.clock.sleep(READ_WAIT_MAX), &has_news).await;
                 self.lines(trace)
             }
         })
@@ -86,7 +85,7 @@ impl Board {
         if !is_first && !needs_history {
             let pause = if followed.is_empty() { REPORT_PAUSE } else { TRACE_REPORT_PAUSE };
             let has_new = |state: &State| state.traces.keys().any(|trace| !followed.contains(trace));
-            self.wait(&self.new_trace, pause, &has_new).await;
+            self.wait(&self.new_trace, self.context.clock.sleep_about(pause), &has_new).await;
         }
         let state = self.state.lock();
         let traces = state.traces.iter().map(|(&trace, queue)| TraceOrder { trace, filter: queue.filter.clone() });
@@ -104,7 +103,7 @@ impl Board {
             let mut reporting = state.runs.iter().filter(|(_, run)| run.is_reporting(now));
             state.traces.get(&trace).is_none_or(|queue| reporting.all(|(run, _)| queue.matched.contains_key(run)))
         };
-        self.wait(&self.new_batch, READ_WAIT_MAX, &have_all_joined).await;
+        self.wait(&self.new_batch, self.context.clock.sleep(READ_WAIT_MAX), &have_all_joined).await;
         self.lines(trace)
     }
 
@@ -119,10 +118,15 @@ impl Board {
         Answer::Lines(Lines { trace, lines, next, dropped: queue.dropped, followers })
     }
 
-    async fn wait(&self, signal: &watch::Sender<()>, longest: Duration, is_ready: &(dyn Fn(&State) -> bool + Sync)) {
+    async fn wait(
+        &self,
+        signal: &watch::Sender<()>,
+        time_up: impl Future<Output = ()>,
+        is_ready: &(dyn Fn(&State) -> bool + Sync),
+    ) {
         let mut changes = signal.subscribe();
         let until_ready = async { while !is_ready(&self.state.lock()) && changes.changed().await.is_ok() {} };
-        select(self.context.clock.within(longest, until_ready), self.context.tasks.shutdown_requested()).await;
+        select3(until_ready, time_up, self.context.tasks.shutdown_requested()).await;
     }
 }
 

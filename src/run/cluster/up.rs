@@ -134,7 +134,7 @@ impl Supervisor<'_> {
         self.start_role("replicator", "/health/ready")?;
         self.check_start()?;
         self.announce(shell_file.as_deref());
-        self.signals.wait(1);
+        self.signals.wait_for_first();
         Ok(())
     }
 
@@ -251,9 +251,11 @@ impl Supervisor<'_> {
 struct Signals(Arc<AtomicUsize>);
 
 impl Signals {
+    /// Starts counting. Only the calling thread may wait for a signal.
     fn listen() -> Result<Self> {
         let count = Arc::new(AtomicUsize::new(0));
         let counted = Arc::clone(&count);
+        let waiter = std::thread::current();
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot listen for signals")?;
         std::thread::Builder::new()
@@ -265,6 +267,7 @@ impl Signals {
                             return;
                         }
                         counted.fetch_add(1, Ordering::SeqCst);
+                        waiter.unpark();
                     }
                 });
             })
@@ -276,9 +279,9 @@ impl Signals {
         self.0.load(Ordering::SeqCst)
     }
 
-    fn wait(&self, count: usize) {
-        while self.count() < count {
-            std::thread::sleep(Duration::from_millis(50));
+    fn wait_for_first(&self) {
+        while self.count() == 0 {
+            std::thread::park();
         }
     }
 }

@@ -102,7 +102,7 @@ impl Finder {
                 registered_addresses = self.follow(registered, &answered);
             }
             is_root_silent = registered.is_err();
-            clock.sleep(if is_root_silent { SEARCH_PAUSE } else { FOUND_PAUSE }).await;
+            clock.sleep_about(if is_root_silent { SEARCH_PAUSE } else { FOUND_PAUSE }).await;
         }
     }
 

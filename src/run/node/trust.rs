@@ -17,6 +17,8 @@ use cairn_runtime::select::{select, select3};
 use cairn_runtime::{Context, Instant, OnExit};
 use cairn_tls::{Credentials, Identity, Refusals};
 use cairn_types::{NodeId, Role};
+use futures::future::join;
+use tokio::sync::Notify;
 
 use super::examine::in_directory;
 use super::platform::Platform;
@@ -27,8 +29,9 @@ use crate::register;
 /// even if one read fails.
 const ROSTER_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Interval at which a metadata node checks whether the refusals on its disk are up to date.
-const STORE_INTERVAL: Duration = Duration::from_millis(250);
+/// A metadata node checks whether the refusals on its disk are up to date after each read of the roster. It also checks
+/// at this interval, because other nodes can report refusals.
+const STORE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// While the roster cannot be read, a warning is logged at this interval.
 const ROSTER_WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -108,34 +111,41 @@ impl Trust {
     pub(super) fn follow_roster(&self, client: MetadataClient, data: Option<PathBuf>) {
         let trust = self.clone();
         self.context.tasks.spawn("follow the roster", OnExit::Report, async move {
+            let was_read = Notify::new();
             let work = select3(
-                Box::pin(trust.read_roster_always(&client)),
-                trust.store_refusals_always(data.as_deref()),
+                Box::pin(trust.read_roster_always(&client, &was_read)),
+                trust.store_refusals_always(data.as_deref(), &was_read),
                 trust.warn_of_expiry(),
             );
             select(trust.context.tasks.shutdown_requested(), work).await;
         });
     }
 
-    async fn read_roster_always(&self, client: &MetadataClient) {
+    async fn read_roster_always(&self, client: &MetadataClient, was_read: &Notify) {
         let mut warn_at = self.context.clock.now() + ROSTER_WARNING_INTERVAL;
         loop {
             let next = self.context.clock.now() + ROSTER_INTERVAL;
-            let read = self.read_roster(client, next).await;
-            self.credentials.set_has_fresh_roster(read.is_ok());
-            if read.is_ok() || next >= warn_at {
-                warn_at = next + ROSTER_WARNING_INTERVAL;
-                if let Err(error) = &read {
-                    tracing::warn!("this process cannot learn of revoked certificates and removed nodes: {error:#}");
+            let turn = async {
+                let read = self.read_roster(client, next).await;
+                self.credentials.set_has_fresh_roster(read.is_ok());
+                was_read.notify_one();
+                if read.is_ok() || next >= warn_at {
+                    warn_at = next + ROSTER_WARNING_INTERVAL;
+                    if let Err(error) = &read {
+                        tracing::warn!(
+                            "this process cannot learn of revoked certificates and removed nodes: {error:#}"
+                        );
+                    }
                 }
-            }
-            self.context.clock.sleep_until(next).await;
+            };
+            // The pause runs beside the read, so that a read that times out is repeated at once.
+            join(self.context.clock.sleep_about(ROSTER_INTERVAL), turn).await;
         }
     }
 
     /// Stores the refusals when they change. This loop is separate from `read_roster_always`, so that a slow disk does
     /// not delay a revocation.
-    async fn store_refusals_always(&self, data: Option<&Path>) {
+    async fn store_refusals_always(&self, data: Option<&Path>, was_read: &Notify) {
         let Some(data) = data else { return std::future::pending().await };
         let mut stored = Refusals::default();
         loop {
@@ -150,7 +160,7 @@ impl Trust {
                     }
                 }
             }
-            self.context.clock.sleep(STORE_INTERVAL).await;
+            select(was_read.notified(), self.context.clock.sleep_about(STORE_INTERVAL)).await;
         }
     }
 

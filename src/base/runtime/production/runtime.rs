@@ -62,7 +62,7 @@ impl ProductionRuntime {
         builder.on_thread_start(small_process::begin_thread);
         let runtime = builder.thread_name("cairn").enable_all().build().map_err(RuntimeError::Start)?;
         let parts = NodeParts {
-            clock: Clock::new(Arc::new(SystemWall)),
+            clock: Clock::in_step_with_machine(Arc::new(SystemWall)),
             entropy: system_entropy(),
             net: Arc::new(TcpNetwork::with_listeners(listeners)),
             files: Arc::new(RealFiles),

@@ -99,7 +99,7 @@ impl Watch {
             if let Err(error) = self.report().await {
                 tracing::debug!("the problems of this process are reported later: {error:#}");
             }
-            self.client.context().clock.sleep(LOOK_PAUSE).await;
+            self.client.context().clock.sleep_about(LOOK_PAUSE).await;
             self.look();
         }
     }
