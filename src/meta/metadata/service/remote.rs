@@ -78,6 +78,23 @@ fn finds_one_row(query: &Query) -> bool {
     )
 }
 
+/// Returns whether processes send a query every few seconds, even in an idle cluster. On the shared stream, the queries
+/// of one wake-up travel together. The maps stay off that stream, because they can have megabytes.
+fn is_polled(query: &Query) -> bool {
+    matches!(
+        query,
+        Query::Cluster
+            | Query::Members
+            | Query::Roster
+            | Query::Replicators
+            | Query::OpenSessions
+            | Query::JobOrders
+            | Query::RateLimits(_)
+            | Query::GroupCounts(_)
+            | Query::FindRegionDocument(_)
+    )
+}
+
 /// Encodes a call with a shard and one more field. The field is written from a reference, so that a shared command need
 /// not be cloned.
 fn shard_call(shard: ShardId, write: impl FnOnce(&mut Writer)) -> Bytes {
@@ -98,7 +115,7 @@ impl MetadataService for RemoteMetadata {
 
     async fn query(&self, shard: ShardId, query: Arc<Query>, deadline: Instant) -> Result<Answered, ServiceError> {
         let head = shard_call(shard, |out| query.write(2, out));
-        if finds_one_row(&query) {
+        if finds_one_row(&query) || is_polled(&query) {
             self.call_frequent("metadata/query", head, deadline).await
         } else {
             self.call("metadata/query", head, deadline).await
@@ -106,7 +123,7 @@ impl MetadataService for RemoteMetadata {
     }
 
     async fn renew(&self, call: RenewCall, deadline: Instant) -> Result<RenewAnswer, ServiceError> {
-        self.call("metadata/renew", call.encode(), deadline).await
+        self.call_frequent("metadata/renew", call.encode(), deadline).await
     }
 
     async fn oldest_reads(&self, deadline: Instant) -> Result<BTreeMap<ShardId, LogIndex>, ServiceError> {
@@ -115,7 +132,7 @@ impl MetadataService for RemoteMetadata {
     }
 
     async fn report(&self, call: ReportCall, deadline: Instant) -> Result<ReportAnswer, ServiceError> {
-        self.call("metadata/report", call.encode(), deadline).await
+        self.call_frequent("metadata/report", call.encode(), deadline).await
     }
 
     async fn health(&self, deadline: Instant) -> Result<Health, ServiceError> {
@@ -171,7 +188,13 @@ impl MetadataService for RemoteMetadata {
 mod tests {
     use cairn_catalog::query::{ListObjects, LookupVersion, Query, WalkVersions};
 
-    use super::finds_one_row;
+    use super::{finds_one_row, is_polled};
+
+    #[test]
+    fn polls_share_the_stream_except_for_the_maps() {
+        assert!([Query::Cluster, Query::Roster, Query::Members, Query::JobOrders].iter().all(is_polled));
+        assert!(!is_polled(&Query::Maps));
+    }
 
     #[test]
     fn a_page_stays_off_the_stream_that_lookups_share() {
