@@ -112,6 +112,10 @@ pub const PING_INTERVAL: Duration = Duration::from_secs(1);
 /// Longest wait for the answer to a ping.
 pub const PING_WAIT_MAX: Duration = Duration::from_millis(800);
 
+/// Status calls within this time share one probe and one look at the free space, unless the disk was written to. The
+/// pings of all processes on a machine arrive within a few milliseconds.
+pub(crate) const LOOK_SHARED_FOR: Duration = Duration::from_millis(50);
+
 /// A disk counts as missing when reads from its device have failed for this long.
 pub const READ_ERRORS_MAX: Duration = Duration::from_secs(4);
 
@@ -145,6 +149,10 @@ pub const REBUILD_CREDIT_BYTES_MAX: u64 = 4 * MIB;
 
 /// Rebuilding may use all of a disk's bandwidth once clients have not used the disk for this long.
 pub const CLIENTS_QUIET_AFTER: Duration = Duration::from_millis(200);
+
+/// Longest time for which rebuilding leaves a device to the commit that follows a client's write. A commit on an SSD
+/// takes less. On a slower device, longer pauses would leave too few gaps.
+pub(crate) const COMMIT_PAUSE_MAX: Duration = Duration::from_millis(10);
 
 /// Longest time that rebuilding waits for a busy disk. The read or write then begins anyway, so that it can still
 /// finish before its deadline.

@@ -21,7 +21,7 @@ use cairn_types::{
 };
 use parking_lot::Mutex;
 
-use crate::limits::{ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX, WRITE_STALL_MAX};
+use crate::limits::{LOOK_SHARED_FOR, ROOM_SHORT_FOR, ROOM_WITH_DATA_BYTES_MAX, WRITE_STALL_MAX};
 use crate::messages::{PUT, RESERVE};
 use crate::{
     FragmentService, FragmentServices, ListRange, MountedDisk, PutFragment, ReadCells, RemoteStorage, StorageDirectory,
@@ -182,6 +182,24 @@ async fn stores_reads_and_deletes(service: &Arc<dyn FragmentService>) {
     let status = service.status(after(1_000)).await.unwrap();
     assert_eq!((status[0].disk, status[0].writable, status[0].fragments), (DISK, true, 2));
     assert_eq!(service.reserve(DiskId(5), LONG, after(100)).await.err(), Some(StorageError::NoSuchDisk(DiskId(5))));
+}
+
+#[test]
+fn pings_that_arrive_together_share_one_look_at_an_idle_device() {
+    SimWorld::run(1, |world| async move {
+        let host = world.add_node("local");
+        let service: Arc<dyn FragmentService> = storage_node(&host).await;
+        // Each look at the device finds another capacity.
+        let ping = async |capacity| {
+            host.disk("fragments").set_capacity(capacity * MIB);
+            service.status(after(1_000)).await.unwrap()[0].capacity_bytes / MIB
+        };
+        assert_eq!([ping(1_001).await, ping(1_002).await], [1_001, 1_001]);
+        Context::current().clock.sleep(LOOK_SHARED_FOR).await;
+        assert_eq!(ping(1_003).await, 1_003);
+        put(&service, fragment(1, 0, 10)).await.unwrap();
+        assert_eq!(ping(1_004).await, 1_004);
+    });
 }
 
 #[test]
