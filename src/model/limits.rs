@@ -107,6 +107,14 @@ pub const IDENTITY_STALE_MAX: Duration = Duration::from_secs(60);
 /// Longest wait for the refresh of an identity older than [`IDENTITY_FRESH_MAX`]. That age plus this wait must stay
 /// below 5 s, because a revoked access key must be refused within 5 s (X6).
 pub const IDENTITY_WAIT_MAX: Duration = Duration::from_millis(500);
+/// Shortest time between two checks of an account's revision. Below [`IDENTITY_REFRESH`], so that a confirmed key needs
+/// no lookup of its own.
+pub const REVISION_CHECK_PAUSE: Duration = Duration::from_secs(1);
+/// Keys of one account that must be due for a refresh within that pause before a check is worth its two queries.
+pub const DUE_KEYS_FOR_CHECK: u32 = 8;
+/// Time after its lookup for which checks can confirm a key. The revision leaves out the key's last use, so the key is
+/// then read again.
+pub const IDENTITY_CONFIRMED_MAX: Duration = Duration::from_secs(60);
 /// Longest wait for an identity that is not in the cache.
 pub const IDENTITY_FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
 

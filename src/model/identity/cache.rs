@@ -1,5 +1,6 @@
 //! A cache of access keys, and of the sources of sessions, with their policies.
 
+mod revisions;
 mod sessions;
 mod stored_keys;
 
@@ -16,6 +17,7 @@ use cairn_types::{CanonicalId, ClusterId};
 use parking_lot::RwLock;
 use tokio::sync::Mutex;
 
+use self::revisions::Revisions;
 use self::sessions::KeptSession;
 use super::Identity;
 use super::lookup::{Finder, LookupError, Subject};
@@ -27,8 +29,8 @@ use crate::accounts::Accounts;
 use crate::cluster_key::ClusterKey;
 use crate::ldap::{Directory, MakeDirectoryClient};
 use crate::limits::{
-    ACCESS_KEY_BYTES_MAX, IDENTITIES_KEPT_MAX, IDENTITY_FIRST_WAIT_MAX, IDENTITY_FRESH_MAX, IDENTITY_REFRESH,
-    IDENTITY_STALE_MAX, IDENTITY_WAIT_MAX, UNKNOWN_KEY_KEPT_MAX, UNKNOWN_KEYS_MAX,
+    ACCESS_KEY_BYTES_MAX, IDENTITIES_KEPT_MAX, IDENTITY_CONFIRMED_MAX, IDENTITY_FIRST_WAIT_MAX, IDENTITY_FRESH_MAX,
+    IDENTITY_REFRESH, IDENTITY_STALE_MAX, IDENTITY_WAIT_MAX, UNKNOWN_KEY_KEPT_MAX, UNKNOWN_KEYS_MAX,
 };
 
 /// Finds the identity of an access key (its account or user, secret and policies), in memory or in the catalog (the
@@ -38,6 +40,8 @@ use crate::limits::{
 /// catalog only if the cached entry is missing or older than [`IDENTITY_FRESH_MAX`]. Unknown ids are remembered for a
 /// few seconds, so a client that keeps using a deleted key puts little load on the catalog. A generated key still
 /// works immediately, because nobody can have tried its random id before.
+///
+/// If an account has many keys in use, one check of its revision refreshes them all.
 #[derive(Clone)]
 pub struct Identities(Arc<Shared>);
 
@@ -48,6 +52,7 @@ struct Shared {
     token_key: TokenKey,
     swift_token_key: SwiftTokenKey,
     uses: Arc<UseRecorder>,
+    revisions: Arc<Revisions>,
     kept: RwLock<FixedMap<Subject, Arc<Kept>>>,
     /// Access key ids that the catalog did not find, each with the time of the lookup. Clients choose these ids, so the
     /// map has a small bound.
@@ -61,8 +66,10 @@ struct Shared {
 
 struct Kept {
     identity: Arc<Identity>,
-    /// When the lookup began. The entry's age is measured from this time.
+    /// When the lookup began.
     asked: Instant,
+    /// The last time at which the identity is known to have been current. The entry's age is measured from this time.
+    confirmed: parking_lot::Mutex<Instant>,
     is_refreshing: AtomicBool,
     /// Whether this process has changed the account since. The entry then serves only while the catalog is silent.
     is_outdated: AtomicBool,
@@ -81,6 +88,7 @@ impl Identities {
         Self(Arc::new(Shared {
             accounts: Accounts::new(context.clone(), metadata.clone()),
             uses: UseRecorder::new(context.clone(), metadata.clone()),
+            revisions: Revisions::new(context.clone(), metadata.clone()),
             context,
             token_key: TokenKey::new(&key, cluster),
             swift_token_key: SwiftTokenKey::new(&key, cluster),
@@ -123,14 +131,14 @@ impl Identities {
         let now = self.0.context.clock.now();
         // Treat an entry older than `IDENTITY_STALE_MAX` as missing. If the entry is missing, the lookup gets the
         // longer timeout, `IDENTITY_FIRST_WAIT_MAX`.
-        let known = self.0.kept.read().get(subject).filter(|known| now < known.asked + IDENTITY_STALE_MAX).cloned();
-        let Some(known) = known else {
+        let known = self.0.kept.read().get(subject).cloned();
+        let known = known.map(|known| (self.age_of(subject, &known, now), known));
+        let Some((age, known)) = known.filter(|(age, _)| *age < IDENTITY_STALE_MAX) else {
             if self.is_unknown(subject, now) {
                 return Err(LookupError::Unknown.refusal(subject));
             }
             return self.look_up(subject, now + IDENTITY_FIRST_WAIT_MAX).await.map_err(|error| error.refusal(subject));
         };
-        let age = now - known.asked;
         if age < IDENTITY_FRESH_MAX && !known.is_outdated.load(Ordering::SeqCst) {
             if age >= IDENTITY_REFRESH {
                 self.refresh_in_background(subject, &known);
@@ -144,6 +152,21 @@ impl Identities {
             }
             result => result.map_err(|error| error.refusal(subject)),
         }
+    }
+
+    /// Returns the age of an entry. If that is due for a refresh, first tries to confirm it by its account's revision.
+    fn age_of(&self, subject: &Subject, known: &Kept, now: Instant) -> Duration {
+        let mut confirmed = known.confirmed.lock();
+        // The source of a session can depend on more than the account's rows, for example on an LDAP directory.
+        if now >= *confirmed + IDENTITY_REFRESH
+            && now < known.asked + IDENTITY_CONFIRMED_MAX
+            && matches!(subject, Subject::Key(_))
+            && !known.is_refreshing.load(Ordering::Relaxed)
+            && let Some((account, _)) = known.identity.principal().account()
+        {
+            *confirmed = self.0.revisions.confirm(account, known.asked).max(*confirmed);
+        }
+        now.saturating_duration_since(*confirmed)
     }
 
     /// Makes the next request of each caller of `account`, and to each of its buckets, ask the catalog. Call it after
@@ -206,8 +229,13 @@ impl Identities {
             }
             found => Arc::new(found?),
         };
-        let kept =
-            Kept { identity: Arc::clone(&identity), asked, is_refreshing: false.into(), is_outdated: false.into() };
+        let kept = Kept {
+            identity: Arc::clone(&identity),
+            asked,
+            confirmed: asked.into(),
+            is_refreshing: false.into(),
+            is_outdated: false.into(),
+        };
         self.keep(subject, Arc::new(kept), changes);
         Ok(identity)
     }
@@ -237,7 +265,7 @@ impl Identities {
             // The cache is full, which is rare. Remove the expired entries. If it is still full, clear it.
             let oldest: Duration = IDENTITY_STALE_MAX;
             let now = self.0.context.clock.now();
-            kept.retain(|_, known| now - known.asked < oldest);
+            kept.retain(|_, known| now < *known.confirmed.lock() + oldest);
             if kept.len() >= IDENTITIES_KEPT_MAX {
                 kept.clear();
             }

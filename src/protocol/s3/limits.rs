@@ -229,8 +229,8 @@ pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(15 * 60);
 /// Longest validity of a SigV4 presigned URL, in seconds (S3's limit: 7 days).
 pub const PRESIGNED_EXPIRES_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
 /// Default size of the cache for signing keys. A signing key takes about 500 bytes, and each access key needs one per
-/// day and region.
-pub const SIGNING_KEYS_DEFAULT: usize = 4_096;
+/// day and region. A gateway caches as many access keys.
+pub const SIGNING_KEYS_DEFAULT: usize = 16_384;
 
 /// Longest region in a signature, if any region is accepted. The cache of signing keys holds these names.
 pub const SIGNED_REGION_BYTES_MAX: usize = 255;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cairn_catalog::query::{AccessKeyFound, Answer, Query};
+use cairn_catalog::query::{AccessKeyFound, Answer, NamedAccount, Query};
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{AccessKeyRow, AccessKeyState};
+use cairn_catalog::rows::{AccessKeyRow, AccessKeyState, AccountRow, AccountState, IdentityDocumentRow};
 use cairn_metadata::ServiceError;
 use cairn_runtime::{Context, sim};
 use cairn_s3::S3ErrorCode;
@@ -254,6 +254,89 @@ fn cached_identities_work_for_a_minute_without_the_root_shard() {
         root.answer(knows(row));
         assert_eq!(code(&identities).await, None, "the key works again once the root shard answers");
     });
+}
+
+const MANY_KEYS: usize = 40;
+
+/// The rows of an account with [`MANY_KEYS`] access keys, whose ids are numbers.
+#[derive(Clone, Default)]
+struct BusyAccount {
+    row: AccountRow,
+    revision: u64,
+    has_lost_keys: bool,
+}
+
+impl BusyAccount {
+    fn answers(self, context: &Context) -> impl FnMut(&Query) -> Result<Answer, ServiceError> + Send + use<> {
+        let key = key(context);
+        move |query| {
+            Ok(match query {
+                Query::FindAccessKey(find) if !self.has_lost_keys => {
+                    let mut row = AccessKeyRow::default();
+                    row.wrapped_secret = key.wrap(SecretOwner::of_row(&find.id, &row), &SecretKey::new("s".to_owned()));
+                    let account = self.row.clone();
+                    Answer::AccessKey(Box::new(AccessKeyFound { key: row, account, ..AccessKeyFound::default() }))
+                }
+                Query::FindAccount(_) => {
+                    Answer::Account(Box::new(NamedAccount { row: self.row.clone(), ..NamedAccount::default() }))
+                }
+                Query::FindIdentityDocument(_) => {
+                    let row = IdentityDocumentRow { version: self.revision, ..IdentityDocumentRow::default() };
+                    Answer::IdentityDocument(Box::new(row))
+                }
+                _ => Answer::Refused(Refusal::NoSuchEntity),
+            })
+        }
+    }
+}
+
+/// Uses each of the [`MANY_KEYS`] once in each second. Returns how many worked in the last second.
+async fn use_many(context: &Context, identities: &Identities, seconds: usize) -> usize {
+    let mut working = 0;
+    for _ in 0..seconds {
+        working = 0;
+        for id in 0..MANY_KEYS {
+            context.clock.sleep(Duration::from_secs(1) / MANY_KEYS as u32).await;
+            working += usize::from(identities.find_usable(&id.to_string(), None).await.is_ok());
+        }
+    }
+    working
+}
+
+#[test]
+fn the_many_keys_of_an_unchanged_account_share_their_refreshes_and_outlast_a_silence() {
+    sim::run(7, |context| async move {
+        let root = FakeRoot::new(BusyAccount::default().answers(&context));
+        let identities = new_cache(&context, &root);
+        use_many(&context, &identities, 10).await;
+        let before = root.asked();
+        assert_eq!(use_many(&context, &identities, 45).await, MANY_KEYS);
+        // Lookups of single keys would be at least 600 queries.
+        assert!(root.asked() - before <= 150, "{} queries", root.asked() - before);
+        root.answer(silent);
+        for (seconds, expected) in [(50, None), (10, Some(S3ErrorCode::ServiceUnavailable))] {
+            context.clock.sleep(Duration::from_secs(seconds)).await;
+            assert_eq!(identities.find("0").await.err().map(|error| error.code), expected);
+        }
+    });
+}
+
+#[test]
+fn a_change_of_an_account_with_many_keys_applies_within_five_seconds() {
+    let disabled = AccountRow { state: AccountState::Disabled, version: 1, ..AccountRow::default() };
+    let deleted_keys = BusyAccount { revision: 1, has_lost_keys: true, ..BusyAccount::default() };
+    for changed in [deleted_keys, BusyAccount { row: disabled, ..BusyAccount::default() }] {
+        for seconds_before in 1..=12 {
+            let changed = changed.clone();
+            sim::run(8, move |context| async move {
+                let root = FakeRoot::new(BusyAccount::default().answers(&context));
+                let identities = new_cache(&context, &root);
+                assert_eq!(use_many(&context, &identities, seconds_before).await, MANY_KEYS);
+                root.answer(changed.answers(&context));
+                assert_eq!(use_many(&context, &identities, 5).await, 0, "after {seconds_before} s");
+            });
+        }
+    }
 }
 
 #[test]
