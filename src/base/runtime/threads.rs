@@ -10,11 +10,13 @@ use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::gauges;
+use crate::limits::{BRIEF_CALL_TIME, BRIEF_CALL_WAIT_MAX};
 use crate::production::begin_thread;
 
 type Job = Box<dyn FnOnce() + Send + 'static>;
@@ -35,6 +37,8 @@ struct Shared {
 struct Queue {
     jobs: VecDeque<Job>,
     is_closed: bool,
+    /// When a thread was last woken or took a job. `None` once a thread has found the queue empty.
+    active_at: Option<Instant>,
 }
 
 impl ThreadPool {
@@ -59,6 +63,40 @@ impl ThreadPool {
         &self,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
+        let (job, answer) = self.job_of(work).await;
+        self.push(job);
+        answer.await.map_err(|_| stopped())?
+    }
+
+    /// Like [`ThreadPool::run`], for work that usually costs less than waking a thread. Calls that come together share
+    /// one thread. If a call turns out to be slow, the calls behind it wake other threads.
+    ///
+    /// # Cancel safety
+    /// The call of a dropped future may stay in the queue until the next call.
+    pub(crate) async fn run_brief<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        // Let the other ready requests get this far too.
+        tokio::task::yield_now().await;
+        let (job, mut answer) = self.job_of(work).await;
+        if self.shared.push_beside_active_thread(job) {
+            match tokio::time::timeout(BRIEF_CALL_WAIT_MAX, &mut answer).await {
+                Ok(answered) => return answered.map_err(|_| stopped())?,
+                Err(_) if self.shared.queue.lock().jobs.is_empty() => {}
+                Err(_) => _ = self.shared.not_empty.notify_all(),
+            }
+        } else {
+            self.shared.not_empty.notify_one();
+        }
+        answer.await.map_err(|_| stopped())?
+    }
+
+    /// Waits for room in the queue, and returns the job that runs `work` with the receiver of its result.
+    async fn job_of<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> (Job, oneshot::Receiver<io::Result<T>>) {
         let room = Arc::clone(&self.room).acquire_owned().await;
         let room = room.expect("the semaphore of the queue is never closed");
         let (sender, receiver) = oneshot::channel();
@@ -68,8 +106,7 @@ impl ThreadPool {
             // The caller may have dropped the future.
             let _ = sender.send(result.unwrap_or_else(|_| Err(io::Error::other("a blocking call panicked"))));
         });
-        self.push(job);
-        receiver.await.map_err(|_| io::Error::other("the thread pool has stopped"))?
+        (job, receiver)
     }
 
     /// Drops `value` on one of the threads, because that may block. Needs no room in the queue: the caller must limit
@@ -84,6 +121,10 @@ impl ThreadPool {
     }
 }
 
+fn stopped() -> io::Error {
+    io::Error::other("the thread pool has stopped")
+}
+
 impl Drop for ThreadPool {
     fn drop(&mut self) {
         self.shared.queue.lock().is_closed = true;
@@ -92,6 +133,18 @@ impl Drop for ThreadPool {
 }
 
 impl Shared {
+    /// Queues a job. Returns `true` if a thread will probably take it soon. Otherwise the caller must wake one.
+    fn push_beside_active_thread(&self, job: Job) -> bool {
+        let now = Instant::now();
+        let mut queue = self.queue.lock();
+        queue.jobs.push_back(job);
+        let is_active = queue.active_at.is_some_and(|at| now < at + BRIEF_CALL_TIME);
+        if !is_active {
+            queue.active_at = Some(now);
+        }
+        is_active
+    }
+
     fn work(&self) {
         begin_thread();
         while let Some(job) = self.next() {
@@ -103,8 +156,10 @@ impl Shared {
         let mut queue = self.queue.lock();
         loop {
             if let Some(job) = queue.jobs.pop_front() {
+                queue.active_at = Some(Instant::now());
                 return Some(job);
             }
+            queue.active_at = None;
             if queue.is_closed {
                 return None;
             }
@@ -133,6 +188,17 @@ mod tests {
         let threads = ThreadPool::start("t", 2, 1).unwrap();
         let sum = futures::future::join_all((0..100_u64).map(|i| threads.run(move || Ok(i)))).await;
         assert_eq!(sum.into_iter().map(|i| i.unwrap()).sum::<u64>(), 4_950);
+    }
+
+    #[tokio::test]
+    async fn a_brief_call_that_hangs_does_not_hold_up_the_calls_that_came_with_it() {
+        let threads = ThreadPool::start("t", 2, 4).unwrap();
+        for number in 0..20 {
+            let (sender, receiver) = sync_channel(1);
+            let hanging = threads.run_brief(move || receiver.recv().map_err(io::Error::other));
+            let releasing = threads.run_brief(move || sender.send(number).map_err(io::Error::other));
+            assert_eq!(futures::future::try_join(hanging, releasing).await.unwrap(), (number, ()));
+        }
     }
 
     #[tokio::test]

@@ -279,7 +279,7 @@ impl Kv for RocksKv {
 
     async fn run_read(&self, work: ReadWork) -> io::Result<()> {
         let db = Arc::clone(&self.0.db);
-        let read = self.0.readers.run(move || {
+        let read = self.0.readers.run_brief(move || {
             work(&View::new(db));
             Ok(())
         });
