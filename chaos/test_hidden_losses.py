@@ -11,6 +11,7 @@ from harness.disks import disks_without_metadata, empty
 from harness.healing import assert_survives_the_loss_of_two_disks, wait_until_healed
 from harness.load import assert_all_read, body_of, create_bucket, put_all
 from harness.processes import cairn_binary, run
+from harness.telemetry import metric_sum
 from harness.waiting import wait_until
 
 pytestmark = [
@@ -170,6 +171,23 @@ def test_a_disk_is_rebuilt_although_two_other_fragments_are_damaged(own_server):
     wait_until_healed(server)
     assert server.admin.show("heal", "verify", "--read")["can_lose"] == {}
     assert_all_read(server, bucket, expected)
+
+
+@pytest.mark.parametrize("stripe", [0, 5, 15])
+def test_a_byte_that_flips_in_the_page_cache_never_reaches_a_client(own_server, stripe):
+    server = own_server.start()
+    bucket = create_bucket(server)
+    expected = put_all(server, bucket, [("object", 64 * CELL)])
+    body = body_of("object", 64 * CELL)
+    assert_all_read(server, bucket, expected)
+
+    def read():
+        # A range has no checksum that the client could check instead.
+        return server.s3().get_object(Bucket=bucket, Key="object", Range="bytes=1-")["Body"].read()
+
+    flip_cell(server, body, fragment=1, stripe=stripe)
+    assert read() == body[1:]
+    assert metric_sum(server, "cairn_cells_corrupt_total") >= 1
 
 
 def test_reading_all_data_finds_a_flipped_byte_and_has_it_healed(own_server):

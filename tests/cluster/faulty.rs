@@ -10,8 +10,8 @@ use bytes::Bytes;
 use cairn_runtime::sim::SimDisk;
 use cairn_runtime::{Clock, Instant};
 use cairn_storage::{
-    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, ListedFragment, MovedCopies, PutFragment, ReadCells,
-    Reservation, RoomGuard, StorageError,
+    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, ListedFragment, MovedCopies, PageCache, PutFragment,
+    ReadCells, Reservation, RoomGuard, StorageError,
 };
 use cairn_types::{BlobId, DiskId, Epoch, FragmentId, GroupId};
 use parking_lot::Mutex;
@@ -33,6 +33,8 @@ pub struct Faults {
     pub put_delay: Duration,
     /// Extra duration of each read.
     pub read_delay: Duration,
+    /// The node is in the reader's process, and offers its page cache. Reads from there ignore the other faults.
+    pub is_local: bool,
     /// Flips one bit in the answer to every read. The disk's copy stays intact.
     pub corrupts_reads: bool,
     /// All stored fragments seem damaged: reads return a flipped bit, and `verify` answers `false`.
@@ -163,6 +165,10 @@ impl FragmentService for FaultyNode {
             read.payload = with_a_flipped_bit(&read.payload);
         }
         Ok(read)
+    }
+
+    fn page_cache(&self) -> Option<&dyn PageCache> {
+        self.inner.page_cache().filter(|_| self.faults.lock().is_local)
     }
 
     async fn contains(

@@ -54,7 +54,7 @@ pub use fragment::Fragment;
 pub use identity::{DiskIdentity, IdentityError};
 pub use list::ListedFragment;
 pub use pipeline::Appends;
-pub use read::StoredCells;
+pub use read::{StoredCell, StoredCells};
 pub use scrub::{Scrub, ScrubProgress, ScrubStep};
 pub use store::{FragmentStore, StoreOptions, StoreRecovered};
 pub use usage::{GroupContent, SegmentUsage, StoreUsage};

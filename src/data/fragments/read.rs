@@ -1,5 +1,6 @@
 //! Reads cells of a fragment.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -28,7 +29,34 @@ pub struct StoredCells {
     pub digests: Vec<Digest128>,
 }
 
+/// One cell as it is on disk, with its stored digest. The caller must compare the two.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StoredCell {
+    pub bytes: Bytes,
+    pub digest: Digest128,
+}
+
 impl FragmentStore {
+    /// Reads a cell without waiting. Returns `None` unless the cell and the fragment's lead are in memory, and after
+    /// any error.
+    pub fn try_get_cell(&self, id: FragmentId, stripe: StripeNumber) -> Option<StoredCell> {
+        let known = self.leads.get(id)?;
+        let range = payload_range(&known, stripe, 1).ok()?;
+        let bytes = self.journal.try_read_payload(known.place, range.start as u32, range.len()).ok()??;
+        let digest = known.lead.digest(stripe.0)?;
+        // The space of a deleted segment may already hold another segment.
+        self.journal.has(known.place.position.file).then_some(StoredCell { bytes, digest })
+    }
+
+    /// Returns whether the lead of a fragment, and the first and last byte of some of its cells, are in memory.
+    pub fn has_cells_in_memory(&self, id: FragmentId, first: StripeNumber, stripes: u32) -> bool {
+        let Some(known) = self.leads.get(id) else { return false };
+        let Ok(range) = payload_range(&known, first, stripes) else { return false };
+        let has = |byte: usize| matches!(self.journal.try_read_payload(known.place, byte as u32, 1), Ok(Some(_)));
+        // A miss lets the kernel read from that byte on. So the first byte comes first, and the device reads in order.
+        has(range.start) && has(range.end - 1)
+    }
+
     /// Reads `stripes` cells, beginning with stripe `first`. Does not wait for the disk if everything is in memory.
     pub async fn get_cells(&self, id: FragmentId, first: StripeNumber, stripes: u32) -> Result<StoredCells, GetError> {
         let mut tries = 0;
@@ -87,12 +115,8 @@ impl FragmentStore {
         first: StripeNumber,
         stripes: u32,
     ) -> Result<Option<StoredCells>, GetError> {
-        let count = known.layout.stripe_count();
-        let last = first.0.checked_add(stripes).filter(|end| stripes > 0 && *end <= count).map(|end| end - 1);
-        let last = last.ok_or(GetError::NoSuchStripe { stripes: count })?;
-        let start = known.layout.cell_in_payload(first).start;
-        let end = known.layout.cell_in_payload(StripeNumber(last)).end;
-        let read = self.read_payload(known.place, start as u32, end - start).await;
+        let range = payload_range(known, first, stripes)?;
+        let read = self.read_payload(known.place, range.start as u32, range.len()).await;
         if !self.journal.has(known.place.position.file) {
             // The segment was deleted. Its disk space may already hold another segment, so discard the bytes that were
             // read.
@@ -102,7 +126,7 @@ impl FragmentStore {
             Err(ReadJournalError::Corrupt(_)) => return Err(GetError::Corrupt),
             read => read.map_err(GetError::Read)?,
         };
-        let digests = (first.0..=last).filter_map(|stripe| known.lead.digest(stripe)).collect();
+        let digests = (first.0..first.0 + stripes).filter_map(|stripe| known.lead.digest(stripe)).collect();
         let (geometry, blob_bytes) = (known.layout.geometry(), known.layout.blob_len());
         Ok(Some(StoredCells { geometry, blob_bytes, payload, digests }))
     }
@@ -116,4 +140,12 @@ impl FragmentStore {
             None => self.journal.read_payload(place, from, len, ReadMode::Cached).await,
         }
     }
+}
+
+/// Returns the place of `stripes` cells in the fragment's payload, beginning with stripe `first`.
+fn payload_range(known: &CachedLead, first: StripeNumber, stripes: u32) -> Result<Range<usize>, GetError> {
+    let count = known.layout.stripe_count();
+    let last = first.0.checked_add(stripes).filter(|end| stripes > 0 && *end <= count).map(|end| end - 1);
+    let last = last.ok_or(GetError::NoSuchStripe { stripes: count })?;
+    Ok(known.layout.cell_in_payload(first).start..known.layout.cell_in_payload(StripeNumber(last)).end)
 }

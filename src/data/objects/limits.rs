@@ -159,6 +159,10 @@ pub const NARROW_WINDOW_BYTES: u64 = 128 * KIB;
 /// the client asks for it.
 pub const WINDOWS_AHEAD: usize = 2;
 
+/// Cells that a read takes from the page cache before it hands them on. Their 256 KiB stay in the processor's cache,
+/// and fill one write to the socket.
+pub const CACHED_CELLS_PER_STEP: usize = 4;
+
 /// Time limit for reading cells of one fragment.
 pub const FRAGMENT_READ_MAX: Duration = Duration::from_secs(10);
 

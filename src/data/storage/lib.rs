@@ -43,6 +43,6 @@ pub use node::{DiskHost, MountedDisk, StorageNode};
 pub use remote::RemoteStorage;
 pub use scrub::{LostFragment, LostFragments, Noted};
 pub use service::{
-    Cells, DiskStatus, FragmentService, FragmentServices, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells,
-    Reservation, RoomGuard, Traffic, WritePace,
+    Cells, DiskStatus, FragmentService, FragmentServices, GroupDigest, ListRange, MovedCopies, PageCache, PutFragment,
+    ReadCells, Reservation, RoomGuard, Traffic, WritePace,
 };

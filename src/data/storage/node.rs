@@ -16,7 +16,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cairn_erasure::StripeNumber;
 use cairn_erasure::limits::CELL_BYTES;
-use cairn_fragments::{Fragment, FragmentStore, GetError, ListedFragment, PutError, WriteError};
+use cairn_fragments::{Fragment, FragmentStore, GetError, ListedFragment, PutError, StoredCell, WriteError};
 use cairn_runtime::disk::{Disk, Space};
 use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_runtime::permits::{ByteBudget, BytePermit};
@@ -24,6 +24,7 @@ use cairn_runtime::trace::Span;
 use cairn_runtime::write_watch::WriteWatch;
 use cairn_runtime::{Clock, Instant};
 use cairn_types::{DiskId, Epoch, FragmentId, GroupId, MIB};
+use futures::FutureExt;
 use futures::future::join;
 use parking_lot::{Mutex, RwLock};
 
@@ -32,8 +33,8 @@ use crate::error::StorageError;
 use crate::limits::{SPACE_WAIT_MAX, WRITE_STALL_MAX};
 use crate::probe::{DeviceProbe, DeviceState, StallWatch};
 use crate::service::{
-    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells, Reservation,
-    RoomGuard, Traffic,
+    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PageCache, PutFragment, ReadCells,
+    Reservation, RoomGuard, Traffic,
 };
 
 /// An open disk, ready to be given to a [`StorageNode`].
@@ -311,6 +312,20 @@ fn get_error(error: &GetError) -> StorageError {
     }
 }
 
+impl PageCache for StorageNode {
+    fn has_cells(&self, disk: DiskId, id: FragmentId, first: StripeNumber, stripes: u32) -> bool {
+        self.disk(disk).is_ok_and(|mounted| mounted.store.has_cells_in_memory(id, first, stripes))
+    }
+
+    fn try_read_cell(&self, disk: DiskId, id: FragmentId, stripe: StripeNumber) -> Option<StoredCell> {
+        let mounted = self.disk(disk).ok()?;
+        mounted.reads.fetch_add(1, Ordering::Relaxed);
+        // The read needs no device, but a rebuild must also leave the processor to clients.
+        let _transfer = mounted.bandwidth.begin(Traffic::Client, CELL_BYTES as u64).now_or_never();
+        mounted.store.try_get_cell(id, stripe)
+    }
+}
+
 #[async_trait]
 impl FragmentService for StorageNode {
     async fn reserve(&self, disk: DiskId, bytes: u64, deadline: Instant) -> Result<Reservation, StorageError> {
@@ -356,6 +371,10 @@ impl FragmentService for StorageNode {
         let read = self.clock.until(deadline, read).await.map_err(|_| StorageError::Busy)?;
         let read = read.map_err(|error| get_error(&error))?;
         Ok(Cells { payload: read.payload, digests: read.digests })
+    }
+
+    fn page_cache(&self) -> Option<&dyn PageCache> {
+        Some(self)
     }
 
     async fn contains(

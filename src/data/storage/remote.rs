@@ -21,8 +21,8 @@ use crate::messages::{
     StatusAnswer, VERIFY, join_digests, split_digests,
 };
 use crate::service::{
-    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PutFragment, ReadCells, Reservation,
-    RoomGuard, Traffic,
+    Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PageCache, PutFragment, ReadCells,
+    Reservation, RoomGuard, Traffic,
 };
 use crate::short_puts::ShortPuts;
 
@@ -237,6 +237,10 @@ impl FragmentService for RemoteStorage {
         let (answer, payload) = self.call::<CellsAnswer>(CallClass::DiskRead(disk), READ, message, deadline).await?;
         let digests = split_digests(&answer.digests).ok_or(StorageError::Lost)?;
         Ok(Cells { payload, digests })
+    }
+
+    fn page_cache(&self) -> Option<&dyn PageCache> {
+        None
     }
 
     async fn contains(

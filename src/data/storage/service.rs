@@ -15,8 +15,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cairn_fragments::ListedFragment;
+use cairn_erasure::StripeNumber;
 use cairn_fragments::limits::{SEGMENT_BYTES_DEFAULT, SEGMENTS_PER_DEVICE_MIN};
+use cairn_fragments::{ListedFragment, StoredCell};
 use cairn_placement::ClusterMap;
 use cairn_runtime::Instant;
 use cairn_runtime::kv;
@@ -81,6 +82,15 @@ pub struct Cells {
     pub payload: Bytes,
     /// Digest of each cell, in order.
     pub digests: Vec<Digest128>,
+}
+
+/// Reads the cells that the operating system has in memory. No call waits for a device, so a client's task may call.
+pub trait PageCache {
+    /// Returns whether `stripes` cells from `first` on seem to be in memory. Looks only at both ends of the range.
+    fn has_cells(&self, disk: DiskId, id: FragmentId, first: StripeNumber, stripes: u32) -> bool;
+
+    /// Returns `None` if the cell is not in memory, and after any error. [`FragmentService::read_cells`] tells why.
+    fn try_read_cell(&self, disk: DiskId, id: FragmentId, stripe: StripeNumber) -> Option<StoredCell>;
 }
 
 /// Memory ("room") reserved for one incoming fragment, released on drop. A remote node keeps the reservation only until
@@ -239,6 +249,9 @@ pub trait FragmentService: Send + Sync + 'static {
 
     /// Reads cells of a fragment. Fails with `NoSuchFragment` if the disk lacks the fragment or one of the stripes.
     async fn read_cells(&self, disk: DiskId, cells: ReadCells, deadline: Instant) -> Result<Cells, StorageError>;
+
+    /// Returns the page cache of the node's disks, or `None` if the node is another process.
+    fn page_cache(&self) -> Option<&dyn PageCache>;
 
     /// Returns for each of `fragments` whether the disk has it. A fragment that is known to be damaged counts as
     /// missing.

@@ -11,9 +11,10 @@ use futures::future::{self, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use futures::{Stream, TryFutureExt};
 
+use super::cached::LocalDisks;
 use super::decryptor::{Decryptor, Piece};
 use super::fetch::fetch;
-use super::walk::{Walk, Width, Window, run_in_task};
+use super::walk::{VersionReader, Walk, Width, Window, run_in_task};
 use crate::error::StreamError;
 use crate::limits::{NARROW_WINDOW_BYTES, WIDE_WINDOW_BYTES, WINDOW_BYTES, WINDOWS_AHEAD};
 use crate::objects::Core;
@@ -62,15 +63,9 @@ impl BodyStream {
             Ok::<_, StreamError>(window.map(|window| ((window, walk.salt()), walk)))
         });
         let fetched = windows.map_ok(move |(window, salt)| {
-            let version = Arc::clone(&version);
-            let pieces = match window {
-                Window::Inline(bytes) => future::ok(vec![bytes]).left_future(),
-                Window::Blob(window) => {
-                    run_in_task(&core.context, async move { fetch(&version, window).await }).right_future()
-                }
-            };
-            pieces.map_ok(move |pieces| {
-                stream::iter(pieces.into_iter().map(move |bytes| Ok(Piece { salt: salt.clone(), bytes })))
+            begin(&version, window, width).map_ok(move |steps| {
+                let pieces = steps.map_ok(|pieces| stream::iter(pieces.into_iter().map(Ok))).try_flatten();
+                pieces.map_ok(move |bytes| Piece { salt: salt.clone(), bytes })
             })
         });
         let stored = fetched.try_buffered(ahead).try_flatten();
@@ -82,6 +77,29 @@ impl BodyStream {
             }
         };
         Self { pieces, _open: open, _memory: memory }
+    }
+}
+
+/// The pieces of one window, a few at a time.
+type Steps = BoxStream<'static, Result<Vec<Bytes>, StreamError>>;
+
+/// Begins to fetch a window, unless it can be read from the page cache when the client gets to it.
+fn begin(
+    version: &Arc<VersionReader>,
+    window: Window,
+    width: Width,
+) -> impl Future<Output = Result<Steps, StreamError>> + use<> {
+    let whole = |pieces| stream::iter([Ok(pieces)]).boxed();
+    let window = match window {
+        Window::Inline(bytes) => return future::ok(whole(vec![bytes])).left_future(),
+        Window::Blob(window) => window,
+    };
+    let core = version.core();
+    let version = Arc::clone(version);
+    // Only wide windows are fetched ahead. For the others, a miss costs no time, so a look in advance would not pay.
+    match LocalDisks::of(core, &window).filter(|disks| width != Width::Wide || disks.seem_cached()) {
+        Some(disks) => future::ok(disks.read(version, window)).left_future(),
+        None => run_in_task(&core.context, async move { fetch(&version, window).await }).map_ok(whole).right_future(),
     }
 }
 

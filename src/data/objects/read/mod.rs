@@ -10,6 +10,7 @@
 //! [`WINDOW_BYTES`](crate::limits::WINDOW_BYTES) while memory is free, and only one otherwise.
 
 mod body;
+mod cached;
 mod cells;
 mod decryptor;
 mod fetch;

@@ -3,6 +3,7 @@
 
 mod appends;
 mod arrivals;
+mod cached;
 mod copies;
 mod drains;
 mod encrypted;
