@@ -16,7 +16,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use cairn_erasure::StripeNumber;
 use cairn_erasure::limits::CELL_BYTES;
-use cairn_fragments::{Fragment, FragmentStore, GetError, ListedFragment, PutError, StoredCell, WriteError};
+use cairn_fragments::{Appends, Fragment, FragmentStore, GetError, ListedFragment, PutError, StoredCell, WriteError};
 use cairn_runtime::disk::{Disk, Space};
 use cairn_runtime::limits::DURABLE_WAIT_MAX;
 use cairn_runtime::permits::{ByteBudget, BytePermit};
@@ -30,7 +30,7 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::bandwidth::Bandwidth;
 use crate::error::StorageError;
-use crate::limits::{SPACE_WAIT_MAX, WRITE_STALL_MAX};
+use crate::limits::{LOOK_SHARED_FOR, SPACE_WAIT_MAX, WRITE_STALL_MAX};
 use crate::probe::{DeviceProbe, DeviceState, StallWatch};
 use crate::service::{
     Cells, DiskStatus, FragmentService, GroupDigest, ListRange, MovedCopies, PageCache, PutFragment, ReadCells,
@@ -81,6 +81,8 @@ struct Mounted {
     space: Mutex<Space>,
     /// Checks whether the device still answers, by reading one sector in each status call.
     probe: Mutex<DeviceProbe>,
+    /// When the last look began, and the disk's appends at that time. `None` unless that look found the device working.
+    last_look: Mutex<Option<(Instant, Appends)>>,
     /// Number of calls that have begun to read fragments.
     reads: AtomicU64,
     /// Whether the disk was last logged as full. Used to log only changes.
@@ -101,6 +103,18 @@ impl Mounted {
             self.probe.lock().note_progress(now);
         }
         Ok(done)
+    }
+
+    /// Returns the space and the state of the device. Repeats the result of a look that has just been made.
+    async fn look(&self, clock: &Clock) -> (Space, DeviceState) {
+        let now = clock.now();
+        let appends = self.store.appends();
+        if self.last_look.lock().is_some_and(|(began, known)| known == appends && now < began + LOOK_SHARED_FOR) {
+            return (*self.space.lock(), DeviceState::Working);
+        }
+        let (space, device) = join(self.space(clock), self.device_state(clock)).await;
+        *self.last_look.lock() = (device == DeviceState::Working).then_some((now, appends));
+        (space, device)
     }
 
     async fn device_state(&self, clock: &Clock) -> DeviceState {
@@ -196,6 +210,7 @@ impl StorageNode {
             puts: WriteWatch::new(self.clock.clone()),
             space: Mutex::default(),
             probe: Mutex::default(),
+            last_look: Mutex::default(),
             reads: AtomicU64::default(),
             is_full: AtomicBool::default(),
             opening: self.openings.fetch_add(1, Ordering::Relaxed) + 1,
@@ -237,9 +252,10 @@ impl StorageNode {
 
     async fn status_of(&self, id: DiskId, disk: &Mounted) -> DiskStatus {
         let unchecked = self.rest(disk);
-        let probe =
-            async { if unchecked.is_some() { DeviceState::Working } else { disk.device_state(&self.clock).await } };
-        let (space, device) = join(disk.space(&self.clock), probe).await;
+        let (space, device) = match unchecked {
+            Some(_) => (disk.space(&self.clock).await, DeviceState::Working),
+            None => disk.look(&self.clock).await,
+        };
         let usage = disk.store.usage();
         let missing_bytes = disk.store.missing_bytes(space.free_bytes);
         disk.log_when_full(id, missing_bytes);
@@ -349,7 +365,14 @@ impl FragmentService for StorageNode {
         let put = async {
             let _transfer = mounted.bandwidth.begin(fragment.traffic, bytes as u64).await;
             let _write = mounted.puts.begin();
-            mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await
+            // Only `cairn server` has a host. It keeps the metadata on the devices of its fragments.
+            let precedes_commit = fragment.traffic == Traffic::Client && self.host.get().is_some();
+            let began = self.clock.now();
+            let stored = mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await;
+            if precedes_commit {
+                mounted.bandwidth.expect_commit(self.clock.now() - began);
+            }
+            stored
         };
         let put = Span::step("write fragment").with_number("cairn.disk", room.disk.0).run(put);
         // A timeout is reported as `Lost` (outcome unknown), because the fragment may still become durable later.
