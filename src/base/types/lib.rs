@@ -12,6 +12,7 @@ mod foreign_id;
 mod fragment_set;
 mod geometry;
 mod group_count;
+mod hashed;
 mod ids;
 mod label;
 mod names;
@@ -33,6 +34,7 @@ pub use foreign_id::ForeignId;
 pub use fragment_set::FragmentSet;
 pub use geometry::{FRAGMENTS_MAX, FragmentIndex, Geometry, GeometryError, PerFragment};
 pub use group_count::GroupCount;
+pub use hashed::Hashed;
 pub use ids::{
     BucketId, ClusterId, ConfigVersion, DiskId, Epoch, FormatNumber, Generation, GroupId, LogIndex, NodeId,
     RegionNumber, RequestNumber, SessionId, ShardId, TierObjectId, UploadId,

@@ -9,8 +9,8 @@ use cairn_catalog::reply::Refusal;
 use cairn_metadata::{MetadataClient, MetadataError, Route};
 use cairn_runtime::Instant;
 use cairn_s3::address::Namespace;
-use cairn_types::BucketName;
 use cairn_types::planted::Bug;
+use cairn_types::{BucketName, Hashed};
 use parking_lot::RwLock;
 
 use super::Bucket;
@@ -18,7 +18,7 @@ use crate::Accounts;
 use crate::limits::BUCKETS_KEPT_MAX;
 
 /// A bucket's name and the namespace in which it is unique.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct QualifiedName {
     pub namespace: Namespace,
     pub name: BucketName,
@@ -29,6 +29,10 @@ impl QualifiedName {
     pub fn parse(text: &str) -> Option<Self> {
         let (namespace, name) = text.split_once(':').unwrap_or(("", text));
         Some(Self { namespace: Namespace::parse(namespace).ok()?, name: BucketName::parse(name).ok()? })
+    }
+
+    fn cache_key(&self) -> Hashed<Self> {
+        Hashed::new(self.clone())
     }
 }
 
@@ -55,7 +59,7 @@ impl Moment {
 pub struct Buckets {
     metadata: MetadataClient,
     accounts: Accounts,
-    kept: RwLock<BTreeMap<QualifiedName, Kept>>,
+    kept: RwLock<BTreeMap<Hashed<QualifiedName>, Kept>>,
     /// Number of lookups begun so far.
     lookups: AtomicU64,
 }
@@ -87,7 +91,8 @@ impl Buckets {
         let Some(known) = self.find_configuration(name, since, deadline).await? else { return Ok(None) };
         let bucket = self.accounts.apply_to(Arc::clone(&known)).await?;
         if !Arc::ptr_eq(&bucket, &known)
-            && let Some(entry) = self.kept.write().get_mut(name).filter(|entry| Arc::ptr_eq(&entry.bucket, &known))
+            && let Some(entry) =
+                self.kept.write().get_mut(&name.cache_key()).filter(|entry| Arc::ptr_eq(&entry.bucket, &known))
         {
             entry.bucket = Arc::clone(&bucket);
         }
@@ -101,7 +106,7 @@ impl Buckets {
         deadline: Instant,
     ) -> Result<Option<Arc<Bucket>>, MetadataError> {
         let is_new_enough = |known: &&Kept| known.lookup.load(Ordering::SeqCst) >= since.0;
-        if let Some(known) = self.kept.read().get(name).filter(is_new_enough) {
+        if let Some(known) = self.kept.read().get(&name.cache_key()).filter(is_new_enough) {
             return Ok(Some(Arc::clone(&known.bucket)));
         }
         let lookup = self.lookups.fetch_add(1, Ordering::SeqCst);
@@ -122,21 +127,22 @@ impl Buckets {
 
     /// Returns the bucket if an earlier lookup has found it.
     pub fn cached(&self, name: &QualifiedName) -> Option<Arc<Bucket>> {
-        self.kept.read().get(name).map(|known| Arc::clone(&known.bucket))
+        self.kept.read().get(&name.cache_key()).map(|known| Arc::clone(&known.bucket))
     }
 
     /// Removes a bucket from the cache.
     #[inline]
     pub fn forget(&self, name: &QualifiedName) {
-        self.kept.write().remove(name);
+        self.kept.write().remove(&name.cache_key());
     }
 
     fn keep(&self, name: &QualifiedName, found: BucketFound, lookup: u64) -> Arc<Bucket> {
+        let key = name.cache_key();
         // If two lookups race, keep the newer configuration.
         let (id, version) = (found.bucket, found.row.config_version);
-        let known_in = |kept: &BTreeMap<QualifiedName, Kept>| {
+        let known_in = |kept: &BTreeMap<Hashed<QualifiedName>, Kept>| {
             let known =
-                kept.get(name).filter(|known| known.bucket.id == id && known.bucket.config_version >= version)?;
+                kept.get(&key).filter(|known| known.bucket.id == id && known.bucket.config_version >= version)?;
             known.lookup.fetch_max(lookup, Ordering::SeqCst);
             Some(Arc::clone(&known.bucket))
         };
@@ -150,12 +156,12 @@ impl Buckets {
         if let Some(known) = known_in(&kept) {
             return known;
         }
-        let bucket = Arc::new(refreshed(kept.get(name).map(|known| &known.bucket), found));
-        if kept.len() >= BUCKETS_KEPT_MAX && !kept.contains_key(name) {
+        let bucket = Arc::new(refreshed(kept.get(&key).map(|known| &known.bucket), found));
+        if kept.len() >= BUCKETS_KEPT_MAX && !kept.contains_key(&key) {
             // The cache rarely fills up. Clearing it costs only one new lookup for each bucket in use.
             kept.clear();
         }
-        kept.insert(name.clone(), Kept { bucket: Arc::clone(&bucket), lookup: AtomicU64::new(lookup) });
+        kept.insert(key, Kept { bucket: Arc::clone(&bucket), lookup: AtomicU64::new(lookup) });
         bucket
     }
 }

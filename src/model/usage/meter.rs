@@ -15,7 +15,7 @@ use cairn_catalog::rows::{ByteHours, UsageCount, UsageSubject};
 use cairn_metadata::{MetadataClient, MetadataError, Route, WriterSession};
 use cairn_runtime::{Instant, boxed};
 use cairn_types::s3::StorageClass;
-use cairn_types::{AccountId, SessionId, ShardId};
+use cairn_types::{AccountId, Hashed, SessionId, ShardId};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -39,10 +39,12 @@ pub struct Meter {
     format: MeteringFormat,
     /// Whether the root shard knows the counts of internal traffic.
     has_billing_format: AtomicBool,
-    tallies: Mutex<BTreeMap<(Network, UsageSubject), Arc<Tally>>>,
+    tallies: Mutex<BTreeMap<TallyKey, Arc<Tally>>>,
     outbox: tokio::sync::Mutex<Outbox>,
     own_bills: Semaphore,
 }
+
+type TallyKey = (Network, Hashed<UsageSubject>);
 
 /// The side of the setting `internal-networks` on which a client is.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -140,10 +142,10 @@ impl Meter {
     }
 
     pub fn tally(&self, subject: UsageSubject, network: Network) -> Arc<Tally> {
-        let mut key = (network, subject);
+        let mut key = (network, Hashed::new(subject));
         let mut tallies = self.tallies.lock();
         if tallies.len() >= TALLIES_MAX && !tallies.contains_key(&key) {
-            key.1.bucket.clear();
+            key.1 = Hashed::new(UsageSubject { account: key.1.key().account.clone(), bucket: String::new() });
         }
         Arc::clone(tallies.entry(key).or_default())
     }
@@ -222,9 +224,11 @@ impl Meter {
             let is_in_use = Arc::get_mut(tally).is_none();
             let taken = tally.take(if has_billing_format { *network } else { Network::Public });
             let has_charges = !taken.billed.is_empty() || !taken.retrieved.is_empty() || taken.restored.is_some();
-            lines.extend((has_charges || !taken.counts.is_empty()).then(|| (subject.clone(), taken)));
+            lines.extend((has_charges || !taken.counts.is_empty()).then(|| (subject.key().clone(), taken)));
             is_in_use
         });
+        // The shard then finds the rows of one batch side by side.
+        lines.sort_by(|(one, _), (other, _)| one.cmp(other));
         lines
     }
 }

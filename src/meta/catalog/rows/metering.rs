@@ -110,7 +110,7 @@ record! {
 
 record! {
     /// The account and the bucket that a line of usage is about.
-    #[derive(Eq, PartialOrd, Ord)]
+    #[derive(Eq, PartialOrd, Ord, Hash)]
     pub struct UsageSubject without unknown {
         1 => pub account: CanonicalId,
         /// `NAME` or `NAMESPACE:NAME`; empty for requests without an existing bucket.

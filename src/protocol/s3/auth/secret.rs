@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
 
+use cairn_types::Hashed;
 use hmac::{Hmac, KeyInit, Mac};
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
@@ -103,8 +104,8 @@ pub struct SigningKeyCache {
 
 #[derive(Default)]
 struct CachedKeys {
-    keys: BTreeMap<String, Entry>,
-    order: VecDeque<String>,
+    keys: BTreeMap<Hashed<String>, Entry>,
+    order: VecDeque<Hashed<String>>,
 }
 
 struct Entry {
@@ -130,7 +131,7 @@ impl SigningKeyCache {
         secret: &SecretKey,
         check: impl FnOnce(SigningKey) -> Result<T, E>,
     ) -> Result<T, E> {
-        let name = [access_key, scope.as_str()].join("/");
+        let name = Hashed::new([access_key, scope.as_str()].join("/"));
         if let Some(key) = self.find(&name, secret) {
             return check(key);
         }
@@ -146,12 +147,12 @@ impl SigningKeyCache {
         key.unwrap_or_else(|never| match never {})
     }
 
-    fn find(&self, name: &str, secret: &SecretKey) -> Option<SigningKey> {
+    fn find(&self, name: &Hashed<String>, secret: &SecretKey) -> Option<SigningKey> {
         let cached = self.cached.lock();
         cached.keys.get(name).filter(|entry| entry.secret.equals(secret)).map(|entry| entry.key.clone())
     }
 
-    fn keep(&self, name: String, entry: Entry) {
+    fn keep(&self, name: Hashed<String>, entry: Entry) {
         let mut cached = self.cached.lock();
         if cached.keys.insert(name.clone(), entry).is_some() {
             return;
@@ -216,6 +217,6 @@ mod tests {
         }
         let cached = cache.cached.lock();
         assert_eq!((cached.keys.len(), cached.order.len()), (3, 3));
-        assert!(cached.keys.keys().any(|name| name.starts_with("AK9/")));
+        assert!(cached.keys.keys().any(|name| name.key().starts_with("AK9/")));
     }
 }
