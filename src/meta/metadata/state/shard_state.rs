@@ -193,12 +193,15 @@ impl ShardState {
     /// Answers a query from cached rows if possible. Otherwise reads the rows on a thread that is allowed to block. In
     /// both cases all rows come from one consistent view, even if commands are applied meanwhile.
     pub(crate) async fn answer(&self, query: Arc<Query>) -> Result<Answer, ReadError> {
-        match self.answer_from_memory(&query) {
+        let view = self.parts.kv.snapshot();
+        let mut context = None;
+        match answer_from(&Cached(view.as_ref()), &self.parts, &mut context, &query) {
             Err(ReadError::NotCached) => {}
             answered => return answered,
         }
         let parts = self.parts.clone();
-        let work = move |view: &dyn KvRead| answer_from(&Blocking(view), &parts, &query);
+        // The second attempt keeps the view, so that it need not read the context again.
+        let work = move |_: &dyn KvRead| answer_from(&Blocking(view.as_ref()), &parts, &mut context, &query);
         kv::read(self.parts.kv.as_ref(), work).await.map_err(|error| ReadError::Engine(error.to_string()))?
     }
 
@@ -213,11 +216,6 @@ impl ShardState {
         kv::read(self.parts.kv.as_ref(), work).await.map_err(|error| ReadError::Engine(error.to_string()))?
     }
 
-    fn answer_from_memory(&self, query: &Query) -> Result<Answer, ReadError> {
-        let view = self.parts.kv.snapshot();
-        answer_from(&Cached(view.as_ref()), &self.parts, query)
-    }
-
     fn advance(&self, progress: Progress) {
         let next = next_index(progress.applied);
         *self.progress.lock() = progress;
@@ -226,8 +224,18 @@ impl ShardState {
 }
 
 /// Answers a query. The range of object keys that the shard owns is read from the same `view` as the other rows.
-fn answer_from(view: &dyn CatalogRead, parts: &StateParts, query: &Query) -> Result<Answer, ReadError> {
-    cairn_catalog::answer::answer(view, &parts.context(view)?, query)
+/// `context` keeps that range for another attempt with the same rows.
+fn answer_from(
+    view: &dyn CatalogRead,
+    parts: &StateParts,
+    context: &mut Option<ShardContext>,
+    query: &Query,
+) -> Result<Answer, ReadError> {
+    let shard = match context {
+        Some(shard) => shard,
+        None => context.insert(parts.context(view)?),
+    };
+    cairn_catalog::answer::answer(view, shard, query)
 }
 
 fn check_is_kept(is_given_up: bool) -> io::Result<()> {
