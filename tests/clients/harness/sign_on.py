@@ -21,13 +21,13 @@ def openssl(line: str, *more: str | Path, **options: object) -> bytes:
 
 
 class PrivateAuthority:
-    """Has issued a certificate for 127.0.0.1 and far.cairn.test. `chain` holds it and the authority's."""
+    """Has issued a certificate for `address` and far.cairn.test. `chain` holds it and the authority's."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, address: str = "127.0.0.1") -> None:
         self.pem, self.key, self.chain = folder / "ca.pem", folder / "server.key", folder / "chain.pem"
         new = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256"
         openssl(f"{new} -subj /CN=authority -keyout ca.key -out ca.pem -addext keyUsage=keyCertSign", cwd=folder)
-        extensions = "-addext subjectAltName=IP:127.0.0.1,DNS:far.cairn.test -addext basicConstraints=CA:FALSE"
+        extensions = f"-addext subjectAltName=IP:{address},DNS:far.cairn.test -addext basicConstraints=CA:FALSE"
         own = openssl(f"{new} -subj /CN=server -keyout server.key -CA ca.pem -CAkey ca.key {extensions}", cwd=folder)
         self.chain.write_bytes(own + self.pem.read_bytes())
 

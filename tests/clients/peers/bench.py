@@ -1,6 +1,6 @@
 """Compares the CPU time of Cairn with that of MinIO and SeaweedFS, and with the machine's floor.
 
-Run `python -m peers.bench` in tests/clients. docs/internals/benchmarks.md has the method."""
+Run `python -m peers.bench` in tests/clients. docs/internals/benchmarks-peers.md has the method."""
 
 import argparse
 import json
@@ -16,11 +16,16 @@ from harness.processes import run
 
 from . import table
 from .network import isolate
-from .rows import ROWS, Costs, Form, floor_of
+from .rows import HTTPS_ROWS, ROWS, Client, Costs, Form, floor_of, sharing_servers
 from .servers import PEERS, Contestant, find_program, start_cairn, start_minio, start_seaweedfs
 from .turns import Turns, run_benchmark, scratch
 
-TITLES = {Form.SERVER: "One process", Form.CLUSTER: "Cluster", Form.HTTPS: "One process over HTTPS"}
+TITLES = {
+    Form.SERVER: "One process",
+    Form.CLUSTER: "Cluster",
+    Form.HTTPS: "One process over HTTPS",
+    Form.CLUSTER_HTTPS: "Cluster with TLS on every connection",
+}
 PROFILES = {"release": "release", "quick": "quick", "debug": "dev"}  # by their folder in cargo's target directory
 LEGEND = """\
 Each figure is the CPU time of all processes of a server for one operation. A ratio divides another's CPU time by
@@ -40,6 +45,7 @@ def parse_options() -> argparse.Namespace:
     add("--rows", nargs="+", choices=ROWS, default=list(ROWS), help="the rows; by default all")
     add("--forms", nargs="+", choices=forms, default=forms, help="the tables; by default all")
     add("--peers", nargs="*", choices=PEERS, default=list(PEERS), help="the peers; by default all, without names none")
+    add("--client", type=Client, choices=Client, help="whose uploads to send; by default the harder ones for Cairn")
     add("--rounds", type=int, default=5, help="the number of runs of each server for each row; default 5")
     add("--seconds", type=float, default=1.5, help="the length of a run; default 1.5")
     cairn = os.environ.get("CAIRN_BIN") or str(TARGET / "release/cairn")
@@ -54,7 +60,7 @@ def parse_options() -> argparse.Namespace:
     tables = {form: [row for row in rows if row.runs_as(form)] for form in Form if form in options.forms}
     options.tables = {form: rows for form, rows in tables.items() if rows}
     if not options.tables:
-        parser.error("the form https has only the rows put-16m and get-16m")
+        parser.error("; ".join(f"the form {form} has only the rows {', '.join(HTTPS_ROWS[form])}" for form in tables))
     return options
 
 
@@ -90,20 +96,26 @@ def measure_costs(options: argparse.Namespace) -> Costs:
 
 
 def takes_part(contestant: Contestant, form: Form, *, is_isolated: bool) -> bool:
-    if form is Form.CLUSTER and contestant.launcher is start_minio:
+    if form.is_cluster and contestant.launcher is start_minio:
         return is_isolated
-    return not (form is Form.HTTPS and contestant.launcher is start_seaweedfs)
+    return not (form.has_https and contestant.launcher is start_seaweedfs)
 
 
 def print_table(form: Form, contestants: list[Contestant], options: argparse.Namespace) -> bool:
-    """Prints each row as soon as it is measured. Returns whether no server has failed."""
-    others, is_complete = [contestant.name for contestant in contestants[1:]], True
+    """Prints the rows as soon as their servers have ended. Returns whether no server has failed."""
+    others = [contestant.name for contestant in contestants[1:]]
+    is_complete = True
+    remarks = []
     costs = measure_costs(options)
     print(f"\n### {TITLES[form]}\n\n{table.heading(others)}")
-    for row in options.tables[form]:
-        runs = Turns(options.generator, form, row, options.rounds, options.seconds).measure(contestants)
-        print(table.line(row.title, runs, others, floor_of(row, form, costs)))
-        is_complete &= len(runs) == len(contestants)
+    for rows in sharing_servers(options.tables[form]):
+        turns = Turns(options.generator, form, options.rounds, options.seconds, options.client)
+        for row, runs in turns.measure(rows, contestants).items():
+            print(table.line(row.title, runs, others, floor_of(row, form, costs)))
+            remarks += table.cache_remarks(row, runs)
+        is_complete &= not turns.failed
+    if remarks:
+        print("", *remarks, sep="\n")
     return is_complete
 
 
@@ -113,6 +125,8 @@ def compare(options: argparse.Namespace) -> bool:
     print("## Cairn and its peers\n")
     contestants = find_contestants(options)
     print(f"- Processor: {processor()}\n- Rounds: {options.rounds} of {options.seconds:g} s")
+    if options.client:
+        print(f"- Uploads: all as {options.client} sends them")
     if obstacle:
         print(f"- MinIO's cluster is skipped, because it needs a network namespace: {obstacle}")
     print(f"\n{LEGEND}")

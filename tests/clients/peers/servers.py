@@ -10,7 +10,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness.deployment import DISK_COUNT, Cluster, Server
+from harness.deployment import DISK_COUNT, Cluster, Server, configure
 from harness.foreign_stores import MINIO, WEED
 from harness.processes import (
     PORTS,
@@ -56,6 +56,11 @@ class Store:
         # This is the clock that clock_getcpuclockid(3) returns. /proc/PID/stat counts only in steps of 10 ms.
         return sum(time.clock_gettime(~pid << 3 | 2) for pid in self.pids)
 
+    def disk_bytes_read(self) -> int:
+        """Returns the bytes that all processes have read from the disk so far. The page cache's hits do not count."""
+        counters = [Path(f"/proc/{pid}/io").read_text().split() for pid in self.pids]
+        return sum(int(words[words.index("read_bytes:") + 1]) for words in counters)
+
 
 @dataclass(frozen=True)
 class Contestant:
@@ -82,11 +87,8 @@ def find_program(installed: Path) -> Path | None:
 
 def start_cairn(program: Path, form: Form, folder: Path, stack: ExitStack) -> Store:
     with running({"CAIRN_BIN": str(program)}):
-        if form is Form.CLUSTER:
-            cluster = Cluster(folder)
-            cluster.gateway_count, cluster.replicator_count = 1, 0
-            stack.callback(cluster.close)
-            return Store(cluster.start().endpoint, [process["pid"] for process in cluster.processes()])
+        if form.is_cluster:
+            return start_cairn_cluster(form, folder, stack)
         server = Server(folder)
         server.segment_size = None
         stack.callback(server.close)
@@ -95,6 +97,20 @@ def start_cairn(program: Path, form: Form, folder: Path, stack: ExitStack) -> St
         authority = PrivateAuthority(folder)
         server.extra = ["--tls-certificate", authority.chain, "--tls-key", authority.key]
         return Store(f"https://{server.start().host}", [server.daemon.pid], authority.pem)
+
+
+def start_cairn_cluster(form: Form, folder: Path, stack: ExitStack) -> Store:
+    cluster = Cluster(folder)
+    cluster.gateway_count, cluster.replicator_count = 1, 0
+    stack.callback(cluster.close)
+    endpoint, ca_file = cluster.start().endpoint, None
+    if form.has_https:
+        authority, (gateway,) = PrivateAuthority(folder), cluster.processes("gateway")
+        configure(gateway, "tls-certificate", json.dumps([str(authority.chain)]))
+        configure(gateway, "tls-key", json.dumps([str(authority.key)]))
+        cluster.restart(gateway["name"])
+        endpoint, ca_file = f"https://{cluster.host}", authority.pem
+    return Store(endpoint, [process["pid"] for process in cluster.processes()], ca_file)
 
 
 def start_minio(program: Path, form: Form, folder: Path, stack: ExitStack) -> Store:
@@ -113,20 +129,21 @@ def start_minio(program: Path, form: Form, folder: Path, stack: ExitStack) -> St
         "MINIO_ROOTDRIVE_THRESHOLD_SIZE": "1MiB",
     }
     (certificates := folder / "certificates").mkdir()
+    host = OWN_ADDRESS if form.is_cluster else "127.0.0.1"
     scheme, ca_file = "http", None
-    if form is Form.HTTPS:
-        authority = PrivateAuthority(folder)
+    if form.has_https:
+        authority = PrivateAuthority(folder, host)
+        (certificates / "CAs").mkdir()  # by which the processes trust each other
+        shutil.copy(authority.pem, certificates / "CAs" / "ca.crt")
         shutil.copy(authority.chain, certificates / "public.crt")
         shutil.copy(authority.key, certificates / "private.key")
         scheme, ca_file = "https", authority.pem
     drives = [folder / f"disk{number}" for number in DISKS]
     for drive in drives:
         drive.mkdir()
-    if form is Form.CLUSTER:
-        addresses = [f"{OWN_ADDRESS}:{free_port()}" for _ in DISKS]
-        drives = [f"http://{address}{drive}" for address, drive in zip(addresses, drives, strict=True)]
-    else:
-        addresses = [f"127.0.0.1:{free_port()}"]
+    addresses = [f"{host}:{free_port()}" for _ in (DISKS if form.is_cluster else [1])]
+    if form.is_cluster:
+        drives = [f"{scheme}://{address}{drive}" for address, drive in zip(addresses, drives, strict=True)]
     daemons = []
     for number, address in enumerate(addresses):
         command = [program, "server", "--address", address, "--certs-dir", certificates, *drives]
@@ -183,7 +200,7 @@ def launch(command: list[str | Path], log: Path, environment: dict[str, str], st
 def wait_for(url: str, daemons: list[Daemon], ca_file: Path | None = None) -> None:
     def answers() -> bool:
         if ca_file:
-            return run(["curl", "--fail", "--cacert", ca_file, url], check=False).returncode == 0
+            return run(["curl", "--noproxy", "*", "--fail", "--cacert", ca_file, url], check=False).returncode == 0
         return http_status(url) == 200
 
     wait_until(lambda: all(daemon.require_running() for daemon in daemons) and answers(), f"{url} answers 200")

@@ -2,7 +2,10 @@
 
 from dataclasses import dataclass
 
+from .rows import Row
+
 CAIRN = "Cairn"
+CACHE_TOLERANCE = 0.1  # of a row's bytes. Cairn's scrub reads a few MiB from the disk each second.
 
 
 @dataclass(frozen=True)
@@ -12,6 +15,7 @@ class Run:
     cpu_seconds: float
     operations: int
     seconds: float
+    disk_bytes: int = 0  # that the server has read
 
 
 def cost(runs: list[Run]) -> float:
@@ -33,6 +37,18 @@ def ratio(theirs: list[Run], ours: list[Run]) -> str:
     """Returns their cost divided by ours, with the lowest and the highest ratio within a round."""
     rounds = [cost([their]) / cost([our]) for their, our in zip(theirs, ours, strict=True)]
     return with_spread(cost(theirs) / cost(ours), rounds)
+
+
+def cache_remarks(row: Row, runs: dict[str, list[Run]]) -> list[str]:
+    """Returns a sentence for each server that read a cached row from the disk, or an uncached one from a cache."""
+    if row.writes or not row.reads_fragments:
+        return []
+    remarks = []
+    for name, own in runs.items():
+        share = sum(run.disk_bytes for run in own) / (row.size * sum(run.operations for run in own))
+        if share < 1 - CACHE_TOLERANCE if row.is_cold else share > CACHE_TOLERANCE:
+            remarks.append(f'In "{row.title}", {name} read {share:.0%} of the bytes from the disk.')
+    return remarks
 
 
 def heading(others: list[str]) -> str:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from harness.places import CHECKOUT
-from harness.processes import Daemon, cairn_binary
+from harness.processes import Daemon, cairn_binary, run
 from harness.waiting import wait_until
 
 
@@ -44,8 +44,17 @@ def commands_that_use(folder):
 def test_every_form_is_compared_with_the_peers(start):
     bench = start("--rows get-16m --rounds 1")
     assert bench.wait(500) == 0, bench.log()
-    assert bench.log().count("| GET 16 MiB |") == 3
-    assert bench.log().count("| MinIO / Cairn |") == (2 if "MinIO's cluster is skipped" in bench.log() else 3)
+    assert bench.log().count("| GET 16 MiB |") == 4
+    assert bench.log().count("| MinIO / Cairn |") == (2 if "MinIO's cluster is skipped" in bench.log() else 4)
+
+
+def test_copies_and_ranges_run_and_the_uncached_row_reads_from_the_disk(start, tmp_path):
+    bench = start("--rows copy-16m range-64k get-16m-cold list-keys --forms server --rounds 2 --peers minio")
+    assert bench.wait(500) == 0, bench.log()
+    for title in ("CopyObject 16 MiB", "GET 64 KiB of 16 MiB", "GET 16 MiB, not cached", "LIST of 100 keys"):
+        assert f"| {title} |" in bench.log()
+    if run(["findmnt", "--noheadings", "--output", "SOURCE", "--target", tmp_path]).stdout.startswith(b"/dev/"):
+        assert 'In "GET 16 MiB, not cached"' not in bench.log()
 
 
 def test_two_builds_are_compared_and_a_missing_peer_is_skipped(start, tmp_path):
@@ -58,6 +67,6 @@ def test_two_builds_are_compared_and_a_missing_peer_is_skipped(start, tmp_path):
 
 def test_a_signal_ends_every_server(start, tmp_path):
     bench = start("--rows put-4k --forms cluster --rounds 1000 --peers minio")
-    wait_until(lambda: bench.require_running() and list(tmp_path.glob("data/*/Cairn/cluster/cluster.json")), "a start")
+    wait_until(lambda: bench.require_running() and list(tmp_path.glob("data/*/Cairn-*/cluster/*.json")), "a start")
     assert bench.stop(signal.SIGTERM) == 1
     assert bench.log().endswith("interrupted\n")

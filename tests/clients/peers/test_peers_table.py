@@ -5,7 +5,7 @@ from dataclasses import fields
 import pytest
 
 from peers import table
-from peers.rows import KIB, MIB, ROWS, Costs, Form, floor_of
+from peers.rows import KIB, MIB, ROWS, Costs, Form, floor_of, sharing_servers
 from peers.table import Run
 from peers.turns import rotated
 
@@ -37,11 +37,60 @@ def test_each_server_begins_a_round_in_turn():
     assert ["".join(rotated(list("abc"), number)) for number in range(4)] == ["abc", "bca", "cab", "abc"]
 
 
+def test_reads_share_their_servers_and_writes_only_with_those_of_the_same_objects():
+    rows = [ROWS[name] for name in ("put-4k", "put-4k-few", "put-16m", "copy-16m", "get-4k", "get-16m-cold")]
+    groups = [" ".join(row.name for row in group) for group in sharing_servers(rows)]
+    assert groups == ["put-4k put-4k-few", "put-16m", "copy-16m", "get-4k get-16m-cold"]
+
+
+@pytest.mark.parametrize(
+    ("row", "form", "payload"),
+    [
+        ("put-64k", Form.CLUSTER, "chunked"),
+        ("put-16m", Form.SERVER, "signed-crc32"),
+        ("put-4k", Form.CLUSTER_HTTPS, "trailing-crc32"),
+    ],
+)
+def test_a_row_sends_its_body_in_the_documented_way(row, form, payload):
+    assert ROWS[row].harder_client(form).payload(has_https=form.has_https) == payload
+
+
+def test_different_stored_objects_have_different_keys():
+    stored = {row.objects for row in ROWS.values() if row.objects.stored}
+    assert len({objects.prefix for objects in stored}) == len(stored)
+
+
+def test_a_remark_names_each_server_that_read_from_the_wrong_place():
+    runs = {"Cached": [Run(1, 2, 1, disk_bytes=MIB)], "Direct": [Run(1, 2, 1, disk_bytes=32 * MIB)]}
+    assert table.cache_remarks(ROWS["get-16m"], runs) == [
+        'In "GET 16 MiB", Direct read 100% of the bytes from the disk.'
+    ]
+    assert table.cache_remarks(ROWS["get-16m-cold"], runs) == [
+        'In "GET 16 MiB, not cached", Cached read 3% of the bytes from the disk.'
+    ]
+    assert table.cache_remarks(ROWS["copy-16m"], runs) == table.cache_remarks(ROWS["head"], runs) == []
+
+
 @pytest.mark.parametrize(
     ("row", "form", "amounts"),
     [
         ("head", Form.SERVER, {"exchange": 1}),
         ("head", Form.CLUSTER, {"exchange": 1 + 2 / 16}),
+        ("list-keys", Form.SERVER, {"exchange": 1, "send": 30_000}),
+        ("range-64k", Form.SERVER, {"exchange": 1, "send": 64 * KIB, "read": 64 * KIB}),
+        ("get-16m-cold", Form.SERVER, {"exchange": 1, "send": 16 * MIB, "read": 16 * MIB}),
+        (
+            "get-4k",
+            Form.CLUSTER_HTTPS,
+            {"exchange": 1 + 2 / 16, "send": 8 * KIB, "receive": 4 * KIB, "aes_gcm": 12 * KIB},
+        ),
+        (
+            "copy-16m",
+            Form.CLUSTER,
+            {"exchange": 1 + 28 / 4, "write": 24 * MIB, "synced_write": 9 / 4, "aes_gcm": 80 * MIB}
+            | dict.fromkeys(["read", "reed_solomon"], 16 * MIB)
+            | dict.fromkeys(["send", "receive"], 40 * MIB),
+        ),
         ("get-4k", Form.SERVER, {"exchange": 1, "send": 4 * KIB}),
         ("get-16m", Form.HTTPS, {"exchange": 1, "send": 16 * MIB, "read": 16 * MIB, "aes_gcm": 16 * MIB}),
         (

@@ -1,4 +1,4 @@
-"""Measures one row: starts every server afresh, and lets the servers take turns under the same load."""
+"""Measures a group of rows: starts every server afresh, and lets the servers take turns under the same load."""
 
 import json
 import os
@@ -10,13 +10,14 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from harness.places import CACHE
 from harness.processes import ROOT_ACCESS_KEY, ROOT_SECRET_KEY, clean_environment, run
 
-from .rows import MIB, Form, Row
+from .files import data_files, evict, folder_apart
+from .rows import MIB, Client, Form, Objects, Row
 from .servers import BUCKET, Contestant, Store
 from .table import CAIRN, Run
 
@@ -26,6 +27,7 @@ ROUNDS_OF_ONE_START = 5
 # A server is quiet when it has used less than this share of a core, beyond its idle share, for one interval.
 QUIET_SHARE, QUIET_INTERVAL_SECONDS = 0.1, 0.2
 SETTLE_SECONDS_MAX = 5
+WARM_UP_SHARE = 1 / 3  # of the time and of the bytes of a run
 STORE_SECONDS_MAX = 240
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 # The harness reports a failed command or start with AssertionError. The clock of an ended process raises OSError.
@@ -33,77 +35,131 @@ FAILURES = (AssertionError, OSError, subprocess.TimeoutExpired)
 
 
 @dataclass(frozen=True)
+class Side:
+    """A contestant's running server, and the folder with its files."""
+
+    store: Store
+    folder: Path
+
+    def sync(self) -> None:
+        """Otherwise the kernel would write this server's dirty pages during the next server's turn."""
+        run(["sync", "--file-system", self.folder])
+
+
+@dataclass
 class Turns:
     generator: Path
     form: Form
-    row: Row
     rounds: int
     seconds: float
+    client: Client | None = None  # by default, each row's harder one
+    failed: set[str] = field(default_factory=set)  # the names of contestants
 
-    def measure(self, contestants: list[Contestant]) -> dict[str, list[Run]]:
-        """Returns one run for each round, by contestant. Reports and leaves out a contestant that fails, unless it is
-        Cairn."""
-        runs = {contestant.name: [] for contestant in contestants}
+    def measure(self, rows: list[Row], contestants: list[Contestant]) -> dict[Row, dict[str, list[Run]]]:
+        """Returns one run for each round, by row and contestant. The rows share their servers. Reports a contestant
+        that fails, and leaves it out of the rows that it has not finished. A failure of Cairn is raised."""
+        runs = {row: {contestant.name: [] for contestant in contestants} for row in rows}
         for first in range(0, self.rounds, ROUNDS_OF_ONE_START):
+            numbers = range(first, min(self.rounds, first + ROUNDS_OF_ONE_START))
             with scratch() as (folder, stack):
-                stores = {}
-                # SeaweedFS is the last contestant, and needs the longest until it takes uploads.
-                for contestant in reversed([one for one in contestants if one.name in runs]):
-                    with self._dropped_on_failure(contestant.name, runs):
-                        (own := folder / contestant.name).mkdir()
-                        stores[contestant.name] = contestant.start(self.form, own, stack)
-                for name in list(runs):
-                    with self._dropped_on_failure(name, runs):
-                        self._warm_up(stores[name], folder)
-                for number in range(first, min(self.rounds, first + ROUNDS_OF_ONE_START)):
-                    for name in rotated(list(runs), number):
-                        with self._dropped_on_failure(name, runs):
-                            runs[name].append(self._run(stores[name], f"round-{number}", self.seconds, folder))
-        return runs
+                sides = self._start(contestants, folder, stack)
+                for name, side in sides.items():
+                    with self._noting_failure(name, "storing objects"):
+                        self._prepare(side, rows)
+                for row in rows:
+                    self._take_turns(row, sides, numbers, runs[row])
+        return {row: {name: own for name, own in runs[row].items() if len(own) == self.rounds} for row in rows}
 
     @contextmanager
-    def _dropped_on_failure(self, name: str, runs: dict[str, list[Run]]) -> Iterator[None]:
+    def _noting_failure(self, name: str, step: str) -> Iterator[None]:
         try:
             yield
         except FAILURES as error:
             if name == CAIRN:
                 raise
-            print(f"{name} failed in {self.row.title} ({self.form}): {error}", file=sys.stderr)
-            del runs[name]
+            print(f"{name} failed in {step} ({self.form}): {error}", file=sys.stderr)
+            self.failed.add(name)
 
-    def _warm_up(self, store: Store, folder: Path) -> None:
-        """Stores the objects that the row reads, and runs the row's load without counting it."""
-        store.finish_start()
-        store.idle_share = idle_share(store)
-        if self.row.objects:
-            stored = self._load(store, "put", STORE_SECONDS_MAX, "--prefix", "read", "--operations", self.row.objects)
-            assert stored["operations"] == self.row.objects, f"only {stored['operations']} objects were stored in time"
-        self._run(store, "warm-up", self.seconds / 2, folder)
+    def _start(self, contestants: list[Contestant], folder: Path, stack: ExitStack) -> dict[str, Side]:
+        sides = {}
+        # SeaweedFS is the last contestant, and needs the longest until it takes uploads.
+        for contestant in reversed([one for one in contestants if one.name not in self.failed]):
+            with self._noting_failure(contestant.name, "its start"):
+                own = folder_apart(folder, contestant.name)
+                sides[contestant.name] = Side(contestant.start(self.form, own, stack), own)
+        return dict(reversed(sides.items()))
 
-    def _run(self, store: Store, name: str, seconds: float, folder: Path) -> Run:
-        if self.row.objects:
-            flags = ["--prefix", "read", "--stored", "--objects", self.row.objects]
-        else:
-            flags = ["--prefix", name, "--operations", RUN_BYTES_MAX // self.row.size]
-        before = store.cpu_seconds()
-        report = self._load(store, self.row.workload, seconds, *flags)
-        cpu_seconds = store.cpu_seconds() - before + settle(store)
+    def _prepare(self, side: Side, rows: list[Row]) -> None:
+        """Stores the objects that the rows read."""
+        side.store.finish_start()
+        side.store.idle_share = idle_share(side.store)
+        for objects in dict.fromkeys(row.objects for row in rows if row.objects.stored):
+            self._visit_each(side.store, objects, "put", "--prefix", objects.prefix)
+        if any(row.objects.stored for row in rows):
+            settle(side.store)
+            side.sync()
+
+    def _take_turns(self, row: Row, sides: dict[str, Side], numbers: range, runs: dict[str, list[Run]]) -> None:
+        evicted = {name: data_files(side.folder) if row.is_cold else [] for name, side in sides.items()}
+        for name in [name for name in sides if name not in self.failed]:
+            with self._noting_failure(name, row.title):
+                self._run(row, sides[name], "warm-up", WARM_UP_SHARE)
+        for number in numbers:
+            for name in rotated([name for name in sides if name not in self.failed], number):
+                with self._noting_failure(name, row.title):
+                    if row.is_cold:
+                        evict(evicted[name])
+                    elif row.reads_fragments:
+                        # Cairn writes around the page cache, and some machines evict pages that rest for seconds.
+                        self._visit_each(sides[name].store, row.objects, "get-once", *stored_flags(row.objects))
+                    runs[name].append(self._run(row, sides[name], f"round-{number}"))
+
+    def _visit_each(self, store: Store, objects: Objects, workload: str, *flags: str | int) -> None:
+        flags = (*flags, "--operations", objects.stored)
+        done = self._load(store, objects, workload, STORE_SECONDS_MAX, *flags)["operations"]
+        assert done == objects.stored, f"only {done} of {objects.stored} objects had their {workload} in time"
+
+    def _run(self, row: Row, side: Side, name: str, share: float = 1) -> Run:
+        store = side.store
+        flags = stored_flags(row.objects) if row.objects.stored else ["--prefix", f"{row.name}-{name}"]
+        flags += ["--connections", row.connections]
+        if row.writes:
+            flags += ["--operations", int(share * RUN_BYTES_MAX) // row.size]
+        client = self.client or row.harder_client(self.form)
+        disk_before, before = store.disk_bytes_read(), store.cpu_seconds()
+        report = self._load(store, row.objects, row.workload, share * self.seconds, *flags, client=client)
+        cpu_seconds = store.cpu_seconds() - before
+        if row.writes:
+            cpu_seconds += settle(store)
+            side.sync()
         assert report["operations"], "no operation was started: raise --seconds"
-        # Otherwise the kernel would write this server's dirty pages during the next server's turn.
-        run(["sync", "--file-system", folder])
-        return Run(cpu_seconds, report["operations"], report["seconds"])
+        return Run(cpu_seconds, report["operations"], report["seconds"], store.disk_bytes_read() - disk_before)
 
-    def _load(self, store: Store, workload: str, seconds: float, *flags: str | int) -> dict:
-        shape = ["--workload", workload, "--size", self.row.size, "--connections", self.row.connections]
-        return send_load(self.generator, store, seconds, *shape, *flags)
+    def _load(
+        self,
+        store: Store,
+        objects: Objects,
+        workload: str,
+        seconds: float,
+        *flags: str | int,
+        client: Client = Client.MINIO_GO,
+    ) -> dict:
+        shape = ["--workload", workload, "--size", objects.size, "--folders", objects.folders]
+        return send_load(self.generator, store, seconds, *shape, *flags, client=client)
 
 
-def send_load(generator: Path, store: Store, seconds: float, *flags: str | int) -> dict:
+def stored_flags(objects: Objects) -> list[str | int]:
+    return ["--prefix", objects.prefix, "--stored", "--objects", objects.stored]
+
+
+def send_load(
+    generator: Path, store: Store, seconds: float, *flags: str | int, client: Client = Client.MINIO_GO
+) -> dict:
     """Runs `cairn bench run`, and returns its report."""
     command = [generator, "bench", "run", "--json", "--endpoint", store.endpoint, "--bucket", BUCKET]
     command += ["--seconds", seconds, *flags]
-    # minio-go, and so warp, signs the payload in chunks only without TLS.
-    command += ["--ca-file", store.ca_file, "--payload", "unsigned"] if store.ca_file else ["--payload", "chunked"]
+    command += ["--payload", client.payload(has_https=bool(store.ca_file))]
+    command += ["--ca-file", store.ca_file] if store.ca_file else []
     keys = clean_environment(AWS_ACCESS_KEY_ID=ROOT_ACCESS_KEY, AWS_SECRET_ACCESS_KEY=ROOT_SECRET_KEY)
     return json.loads(run(command, keys, seconds + STORE_SECONDS_MAX).stdout)
 
