@@ -112,7 +112,9 @@ ROWS = {
         Row("get-16m", "GET 16 MiB", "get", LARGE, FEW),
         Row("range-64k", "GET 64 KiB of 16 MiB", "range", LARGE),
         Row("get-16m-cold", "GET 16 MiB, evicted", "get-once", LARGE, FEW),
-        Row("get-16m-first", "GET 16 MiB, first read", "get-once", Objects(16 * MIB, stored=8), FEW, True),
+        Row(
+            "get-16m-first", "GET 16 MiB, first read", "get-once", Objects(16 * MIB, stored=8), FEW, is_first_read=True
+        ),
         Row("head", "HEAD", "head", SMALL),
         Row("list-keys", "LIST of 100 keys", "list", Objects(KIB, stored=100, folders=1), FEW),
         Row("list", "LIST of 1,000 prefixes", "list-delimiter", SMALL, FEW),

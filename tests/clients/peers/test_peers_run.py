@@ -11,6 +11,7 @@ import pytest
 from harness.places import CHECKOUT
 from harness.processes import Daemon, cairn_binary, run
 from harness.waiting import wait_until
+from peers.rows import ROWS
 
 
 @pytest.fixture
@@ -48,13 +49,15 @@ def test_every_form_is_compared_with_the_peers(start):
     assert bench.log().count("| MinIO / Cairn |") == (2 if "MinIO's cluster is skipped" in bench.log() else 4)
 
 
-def test_copies_and_ranges_run_and_the_uncached_row_reads_from_the_disk(start, tmp_path):
-    bench = start("--rows copy-16m range-64k get-16m-cold list-keys --forms server --rounds 2 --peers minio")
+def test_copies_and_ranges_run_and_uncached_rows_read_from_the_disk(start, tmp_path):
+    names = ["copy-16m", "range-64k", "get-16m-cold", "get-16m-first", "list-keys"]
+    bench = start(f"--rows {' '.join(names)} --forms server --rounds 1 --peers minio")
     assert bench.wait(500) == 0, bench.log()
-    for title in ("CopyObject 16 MiB", "GET 64 KiB of 16 MiB", "GET 16 MiB, not cached", "LIST of 100 keys"):
-        assert f"| {title} |" in bench.log()
+    for name in names:
+        assert f"| {ROWS[name].title} |" in bench.log()
+    # A file system in memory has no disk to read from.
     if run(["findmnt", "--noheadings", "--output", "SOURCE", "--target", tmp_path]).stdout.startswith(b"/dev/"):
-        assert 'In "GET 16 MiB, not cached"' not in bench.log()
+        assert 'In "GET 16 MiB,' not in bench.log()
 
 
 def test_two_builds_are_compared_and_a_missing_peer_is_skipped(start, tmp_path):

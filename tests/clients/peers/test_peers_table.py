@@ -66,7 +66,7 @@ def test_a_remark_names_each_server_that_read_from_the_wrong_place():
         'In "GET 16 MiB", Direct read 100% of the bytes from the disk.'
     ]
     assert table.cache_remarks(ROWS["get-16m-cold"], runs) == [
-        'In "GET 16 MiB, not cached", Cached read 3% of the bytes from the disk.'
+        'In "GET 16 MiB, evicted", Cached read 3% of the bytes from the disk.'
     ]
     assert table.cache_remarks(ROWS["copy-16m"], runs) == table.cache_remarks(ROWS["head"], runs) == []
 

@@ -100,19 +100,32 @@ class Turns:
             side.sync()
 
     def _take_turns(self, row: Row, sides: dict[str, Side], numbers: range, runs: dict[str, list[Run]]) -> None:
-        evicted = {name: data_files(side.folder) if row.is_cold else [] for name, side in sides.items()}
         for name in [name for name in sides if name not in self.failed]:
             with self._noting_failure(name, row.title):
+                self._set_page_cache(row, sides[name])
                 self._run(row, sides[name], "warm-up", WARM_UP_SHARE)
         for number in numbers:
             for name in rotated([name for name in sides if name not in self.failed], number):
                 with self._noting_failure(name, row.title):
-                    if row.is_cold:
-                        evict(evicted[name])
-                    elif row.reads_fragments:
-                        # Cairn writes around the page cache, and some machines evict pages that rest for seconds.
-                        self._visit_each(sides[name].store, row.objects, "get-once", *stored_flags(row.objects))
-                    runs[name].append(self._run(row, sides[name], f"round-{number}"))
+                    own_row = self._with_new_objects(row, sides[name], number) if row.is_first_read else row
+                    self._set_page_cache(own_row, sides[name])
+                    runs[name].append(self._run(own_row, sides[name], f"round-{number}"))
+
+    def _set_page_cache(self, row: Row, side: Side) -> None:
+        """Evicts the row's objects, or reads them all. Cairn caches a large object only at its second read, and some
+        machines evict pages that rest for seconds. So this is done before the warm-up and again before each run."""
+        if row.is_cold:
+            evict(data_files(side.folder))
+        elif row.reads_fragments:
+            self._visit_each(side.store, row.objects, "get-once", *stored_flags(row.objects))
+
+    def _with_new_objects(self, row: Row, side: Side, number: int) -> Row:
+        """Stores objects that nobody has read, and returns a row that reads them."""
+        objects = replace(row.objects, edition=1 + number)
+        self._visit_each(side.store, objects, "put", "--prefix", objects.prefix)
+        settle(side.store)
+        side.sync()
+        return replace(row, objects=objects)
 
     def _visit_each(self, store: Store, objects: Objects, workload: str, *flags: str | int) -> None:
         flags = (*flags, "--operations", objects.stored)
