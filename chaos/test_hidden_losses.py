@@ -179,7 +179,8 @@ def test_a_byte_that_flips_in_the_page_cache_never_reaches_a_client(own_server, 
     bucket = create_bucket(server)
     expected = put_all(server, bucket, [("object", 64 * CELL)])
     body = body_of("object", 64 * CELL)
-    assert_all_read(server, bucket, expected)
+    for _ in range(2):  # the second read fills the page cache
+        assert_all_read(server, bucket, expected)
 
     def read():
         # A range has no checksum that the client could check instead.

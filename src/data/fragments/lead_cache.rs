@@ -13,6 +13,7 @@ use cairn_types::FragmentId;
 use parking_lot::Mutex;
 
 use crate::lead::Lead;
+use crate::read_marks::ReadMarks;
 
 /// Everything needed to read cells of a fragment.
 #[derive(Debug)]
@@ -20,6 +21,7 @@ pub(crate) struct CachedLead {
     pub(crate) place: RecordPlace,
     pub(crate) layout: BlobLayout,
     pub(crate) lead: Lead,
+    pub(crate) marks: ReadMarks,
 }
 
 /// Memory for the structs and the two map entries of one cached lead. The digests and the object key are counted

@@ -38,6 +38,7 @@ mod list;
 mod loss_marker;
 mod pipeline;
 mod read;
+mod read_marks;
 mod recovery;
 mod rows;
 mod scrub;

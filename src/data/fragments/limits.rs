@@ -25,9 +25,9 @@ pub const LEAD_CACHE_BYTES_DEFAULT: usize = 32 * MIB as usize;
 /// Length of each read while a fragment is verified. A device needs long reads to reach its bandwidth.
 pub const VERIFY_READ_BYTES: usize = 16 * cairn_erasure::limits::CELL_BYTES;
 
-/// A read of at most this length uses the page cache. A longer read bypasses the cache. Downloads in
-/// 4 + 2 stay within this length, and rebuilding exceeds it.
-pub const CACHED_READ_BYTES_MAX: usize = 512 * KIB as usize;
+/// A read of at least this length bypasses the page cache, unless the same cells were read before. Many large objects
+/// are read only once. Filling the cache with them would double the CPU time, and evict the popular objects.
+pub const DIRECT_FIRST_READ_BYTES_MIN: usize = 256 * KIB as usize;
 
 /// Maximum number of changes in one index batch.
 pub const BATCH_CHANGES_MAX: usize = 1_024;

@@ -13,7 +13,8 @@ use cairn_types::{Digest128, FragmentId, Geometry};
 use crate::error::GetError;
 use crate::lead::Lead;
 use crate::lead_cache::CachedLead;
-use crate::limits::{CACHED_READ_BYTES_MAX, READ_TRIES_MAX};
+use crate::limits::{DIRECT_FIRST_READ_BYTES_MIN, READ_TRIES_MAX};
+use crate::read_marks::ReadMarks;
 use crate::store::FragmentStore;
 
 /// Cells as they are on disk, with their stored digests. The cells are not verified: the caller must compare them with
@@ -36,34 +37,61 @@ pub struct StoredCell {
     pub digest: Digest128,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Download,
+    Rebuild,
+}
+
 impl FragmentStore {
-    /// Reads a cell without waiting. Returns `None` unless the cell and the fragment's lead are in memory, and after
+    /// Reads a cell without waiting. Returns `None` unless the cell was read before and is still in memory, and after
     /// any error.
     pub fn try_get_cell(&self, id: FragmentId, stripe: StripeNumber) -> Option<StoredCell> {
         let known = self.leads.get(id)?;
-        let range = payload_range(&known, stripe, 1).ok()?;
+        // A miss would start a read into the page cache, beside the direct read that follows.
+        let range = payload_range(&known, stripe, 1).ok().filter(|_| known.marks.has(stripe, 1))?;
         let bytes = self.journal.try_read_payload(known.place, range.start as u32, range.len()).ok()??;
         let digest = known.lead.digest(stripe.0)?;
         // The space of a deleted segment may already hold another segment.
         self.journal.has(known.place.position.file).then_some(StoredCell { bytes, digest })
     }
 
-    /// Returns whether the lead of a fragment, and the first and last byte of some of its cells, are in memory.
+    /// Returns whether cells of a fragment were read before, and their first and last byte are in memory.
     pub fn has_cells_in_memory(&self, id: FragmentId, first: StripeNumber, stripes: u32) -> bool {
         let Some(known) = self.leads.get(id) else { return false };
         let Ok(range) = payload_range(&known, first, stripes) else { return false };
         let has = |byte: usize| matches!(self.journal.try_read_payload(known.place, byte as u32, 1), Ok(Some(_)));
         // A miss lets the kernel read from that byte on. So the first byte comes first, and the device reads in order.
-        has(range.start) && has(range.end - 1)
+        known.marks.has(first, stripes) && has(range.start) && has(range.end - 1)
     }
 
-    /// Reads `stripes` cells, beginning with stripe `first`. Does not wait for the disk if everything is in memory.
+    /// Reads `stripes` cells, beginning with stripe `first`. Cells that are read again stay in the page cache.
     pub async fn get_cells(&self, id: FragmentId, first: StripeNumber, stripes: u32) -> Result<StoredCells, GetError> {
+        self.get_cells_for(Purpose::Download, id, first, stripes).await
+    }
+
+    /// Like [`FragmentStore::get_cells`], but a long read never uses the page cache, and does not count as a read.
+    pub async fn get_cells_for_rebuild(
+        &self,
+        id: FragmentId,
+        first: StripeNumber,
+        stripes: u32,
+    ) -> Result<StoredCells, GetError> {
+        self.get_cells_for(Purpose::Rebuild, id, first, stripes).await
+    }
+
+    async fn get_cells_for(
+        &self,
+        purpose: Purpose,
+        id: FragmentId,
+        first: StripeNumber,
+        stripes: u32,
+    ) -> Result<StoredCells, GetError> {
         let mut tries = 0;
         loop {
             tries += 1;
             let lead = self.lead(id).await?;
-            match self.read_cells(&lead, first, stripes).await? {
+            match self.read_cells(purpose, &lead, first, stripes).await? {
                 Some(cells) => return Ok(cells),
                 // Compaction moved the fragment between the lookup and the read.
                 None if tries < READ_TRIES_MAX => self.leads.forget(&[id]),
@@ -105,18 +133,22 @@ impl FragmentStore {
         let lead = Lead::decode(head.head).map_err(|_| GetError::Corrupt)?;
         let layout = lead.layout().filter(|_| lead.id() == id);
         let layout = layout.ok_or(GetError::Corrupt)?;
-        Ok(Some(CachedLead { place, layout, lead }))
+        Ok(Some(CachedLead { place, layout, lead, marks: ReadMarks::new(layout.stripe_count()) }))
     }
 
     /// Reads cells from disk. Returns `None` if their segment was deleted meanwhile.
     async fn read_cells(
         &self,
+        purpose: Purpose,
         known: &CachedLead,
         first: StripeNumber,
         stripes: u32,
     ) -> Result<Option<StoredCells>, GetError> {
         let range = payload_range(known, first, stripes)?;
-        let read = self.read_payload(known.place, range.start as u32, range.len()).await;
+        let is_repeated = purpose == Purpose::Download && known.marks.mark(first, stripes);
+        let is_short = range.len() < DIRECT_FIRST_READ_BYTES_MIN;
+        let mode = if is_repeated || is_short { ReadMode::Cached } else { ReadMode::Direct };
+        let read = self.read_payload(known.place, range, mode).await;
         if !self.journal.has(known.place.position.file) {
             // The segment was deleted. Its disk space may already hold another segment, so discard the bytes that were
             // read.
@@ -131,14 +163,19 @@ impl FragmentStore {
         Ok(Some(StoredCells { geometry, blob_bytes, payload, digests }))
     }
 
-    async fn read_payload(&self, place: RecordPlace, from: u32, len: usize) -> Result<Bytes, ReadJournalError> {
-        if len > CACHED_READ_BYTES_MAX {
-            return self.journal.read_payload(place, from, len, ReadMode::Direct).await;
+    async fn read_payload(
+        &self,
+        place: RecordPlace,
+        range: Range<usize>,
+        mode: ReadMode,
+    ) -> Result<Bytes, ReadJournalError> {
+        let from = range.start as u32;
+        if mode == ReadMode::Cached
+            && let Some(bytes) = self.journal.try_read_payload(place, from, range.len())?
+        {
+            return Ok(bytes);
         }
-        match self.journal.try_read_payload(place, from, len)? {
-            Some(bytes) => Ok(bytes),
-            None => self.journal.read_payload(place, from, len, ReadMode::Cached).await,
-        }
+        self.journal.read_payload(place, from, range.len(), mode).await
     }
 }
 

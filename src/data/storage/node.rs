@@ -387,7 +387,11 @@ impl FragmentService for StorageNode {
         let first = StripeNumber(cells.first_stripe);
         let read = async {
             let _transfer = mounted.bandwidth.begin(cells.traffic, u64::from(cells.stripes) * CELL_BYTES as u64).await;
-            let read = mounted.store.get_cells(FragmentId::new(cells.blob, cells.index), first, cells.stripes);
+            let id = FragmentId::new(cells.blob, cells.index);
+            let read = match cells.traffic {
+                Traffic::Client => mounted.store.get_cells(id, first, cells.stripes).left_future(),
+                Traffic::Rebuild => mounted.store.get_cells_for_rebuild(id, first, cells.stripes).right_future(),
+            };
             mounted.watch_progress(&self.clock, read).await
         };
         let read = Span::step("read cells").with_number("cairn.disk", disk.0).run(read);

@@ -3,5 +3,6 @@
 mod behaviour;
 mod compaction;
 mod model;
+mod page_cache;
 mod real;
 mod support;
