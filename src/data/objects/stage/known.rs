@@ -68,15 +68,17 @@ impl KnownDigests {
     }
 }
 
-/// Returns whether a client has uploaded the version to this cluster, and its bytes are in fragments. A replica or a
-/// migrated version brings its digests along, and appends combine theirs.
+/// Returns whether a client has uploaded the version to this cluster, and its bytes are in fragments. A replica, a
+/// migrated version and one that was fetched back bring their digests along, and appends combine theirs.
 fn has_own_digests(version: &VersionRow) -> bool {
     let is_in_fragments = match &version.body {
         BodyPlace::Runs(_) => true,
         BodyPlace::Upload(place) => !place.pieces,
         BodyPlace::Absent | BodyPlace::Inline(_) | BodyPlace::Tier(_) => false,
     };
-    is_in_fragments && version.kind == VersionKind::Object && version.appends == 0 && version.replica.is_none()
+    let is_fetched_back = version.feed.as_ref().is_some_and(|mark| mark.restored);
+    let has_arrived = version.replica.is_some() || version.imported.is_some() || is_fetched_back;
+    is_in_fragments && version.kind == VersionKind::Object && version.appends == 0 && !has_arrived
 }
 
 /// Returns the number of the part whose bytes are `range`. Looks only where the part would be if all earlier parts had
@@ -90,7 +92,7 @@ fn number_of_part(source: &OpenVersion, range: &Range<u64>) -> Option<u16> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use cairn_catalog::rows::{BodyFacts, InlinePlace, RunPlaces, UploadPlace};
+    use cairn_catalog::rows::{BodyFacts, FeedMark, InlinePlace, RunPlaces, UploadPlace};
 
     use super::*;
     use crate::stage::measured::measure_whole;
@@ -158,6 +160,8 @@ mod tests {
         assert!(has_own_digests(&plain()) && has_own_digests(&in_parts(ChecksumAlgorithm::Crc32)));
         let others = [
             VersionRow { replica: Some(Box::default()), ..plain() },
+            VersionRow { imported: Some(Box::default()), ..plain() },
+            VersionRow { feed: Some(FeedMark { restored: true, ..FeedMark::default() }), ..plain() },
             VersionRow { appends: 1, ..plain() },
             VersionRow { kind: VersionKind::Appendable, ..plain() },
             VersionRow { kind: VersionKind::Manifest, ..plain() },
