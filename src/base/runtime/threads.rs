@@ -86,8 +86,6 @@ impl ThreadPool {
                 Err(_) if self.shared.queue.lock().jobs.is_empty() => {}
                 Err(_) => _ = self.shared.not_empty.notify_all(),
             }
-        } else {
-            self.shared.not_empty.notify_one();
         }
         answer.await.map_err(|_| stopped())?
     }
@@ -133,16 +131,25 @@ impl Drop for ThreadPool {
 }
 
 impl Shared {
-    /// Queues a job. Returns `true` if a thread will probably take it soon. Otherwise the caller must wake one.
+    /// Queues a job. Returns `true` if a thread will probably take it soon. Otherwise wakes a thread for each job in
+    /// the queue, because the callers of the earlier ones may be gone.
     fn push_beside_active_thread(&self, job: Job) -> bool {
         let now = Instant::now();
         let mut queue = self.queue.lock();
         queue.jobs.push_back(job);
         let is_active = queue.active_at.is_some_and(|at| now < at + BRIEF_CALL_TIME);
-        if !is_active {
-            queue.active_at = Some(now);
+        if is_active {
+            return true;
         }
-        is_active
+        queue.active_at = Some(now);
+        let waiting = queue.jobs.len();
+        drop(queue);
+        for _ in 0..waiting {
+            if !self.not_empty.notify_one() {
+                break;
+            }
+        }
+        false
     }
 
     fn work(&self) {
@@ -198,6 +205,17 @@ mod tests {
             let hanging = threads.run_brief(move || receiver.recv().map_err(io::Error::other));
             let releasing = threads.run_brief(move || sender.send(number).map_err(io::Error::other));
             assert_eq!(futures::future::try_join(hanging, releasing).await.unwrap(), (number, ()));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_brief_call_does_not_wait_behind_one_whose_caller_is_gone() {
+        let threads = ThreadPool::start("t", 2, 4).unwrap();
+        for number in 0..20 {
+            let (sender, receiver) = sync_channel(1);
+            // A dropped call leaves its job in the queue, and wakes nobody.
+            threads.shared.queue.lock().jobs.push_back(Box::new(move || assert_eq!(receiver.recv(), Ok(number))));
+            threads.run_brief(move || sender.send(number).map_err(io::Error::other)).await.unwrap();
         }
     }
 
