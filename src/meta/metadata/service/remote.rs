@@ -79,7 +79,8 @@ fn finds_one_row(query: &Query) -> bool {
 }
 
 /// Returns whether processes send a query every few seconds, even in an idle cluster. On the shared stream, the queries
-/// of one wake-up travel together. The maps stay off that stream, because they can have megabytes.
+/// of one wake-up travel together. The maps, the counts of groups and the documents of regions stay off that
+/// stream, because they can have megabytes.
 fn is_polled(query: &Query) -> bool {
     matches!(
         query,
@@ -90,8 +91,6 @@ fn is_polled(query: &Query) -> bool {
             | Query::OpenSessions
             | Query::JobOrders
             | Query::RateLimits(_)
-            | Query::GroupCounts(_)
-            | Query::FindRegionDocument(_)
     )
 }
 
@@ -186,14 +185,15 @@ impl MetadataService for RemoteMetadata {
 
 #[cfg(test)]
 mod tests {
-    use cairn_catalog::query::{ListObjects, LookupVersion, Query, WalkVersions};
+    use cairn_catalog::query::{GroupCounts, ListObjects, LookupVersion, Query, WalkVersions};
 
     use super::{finds_one_row, is_polled};
 
     #[test]
-    fn polls_share_the_stream_except_for_the_maps() {
+    fn polls_share_the_stream_unless_their_answers_can_be_large() {
         assert!([Query::Cluster, Query::Roster, Query::Members, Query::JobOrders].iter().all(is_polled));
-        assert!(!is_polled(&Query::Maps));
+        let large = [Query::Maps, Query::GroupCounts(GroupCounts::default()), Query::FindRegionDocument(String::new())];
+        assert!(!large.iter().any(is_polled));
     }
 
     #[test]
