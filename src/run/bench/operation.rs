@@ -456,7 +456,9 @@ fn list_query(keys: &KeySet, token: Option<&str>, by_prefix: bool) -> String {
     if by_prefix {
         query.push_str("delimiter=%2F&");
     }
-    query + "encoding-type=url&fetch-owner=true&list-type=2&max-keys=1000&prefix=" + &uri_encode(keys.prefix().as_bytes())
+    query
+        + "encoding-type=url&fetch-owner=true&list-type=2&max-keys=1000&prefix="
+        + &uri_encode(keys.prefix().as_bytes())
 }
 
 /// The number of keys and the continuation token of a ListObjectsV2 page. `parse` only searches the text for XML tags,
