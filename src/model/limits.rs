@@ -115,6 +115,9 @@ pub const DUE_KEYS_FOR_CHECK: u32 = 8;
 /// Time after its lookup for which checks can confirm a key. The revision leaves out the key's last use, so the key is
 /// then read again.
 pub const IDENTITY_CONFIRMED_MAX: Duration = Duration::from_secs(60);
+/// Accounts whose last change by this process is remembered, of about 100 bytes each. Beyond that number, every cached
+/// identity is looked up once more.
+pub const CHANGED_ACCOUNTS_KEPT_MAX: usize = 4_096;
 /// Longest wait for an identity that is not in the cache.
 pub const IDENTITY_FIRST_WAIT_MAX: Duration = Duration::from_secs(10);
 

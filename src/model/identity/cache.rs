@@ -1,10 +1,11 @@
 //! A cache of access keys, and of the sources of sessions, with their policies.
 
+mod changes;
 mod revisions;
 mod sessions;
 mod stored_keys;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use cairn_types::{CanonicalId, ClusterId};
 use parking_lot::RwLock;
 use tokio::sync::Mutex;
 
+use self::changes::Changes;
 use self::revisions::Revisions;
 use self::sessions::KeptSession;
 use super::Identity;
@@ -59,8 +61,7 @@ struct Shared {
     unknown: RwLock<FixedMap<Subject, Instant>>,
     /// Opened tokens by their access keys.
     sessions: RwLock<FixedMap<String, Arc<KeptSession>>>,
-    /// Counts the changes that this process has made. A lookup during which it rises may have missed one.
-    changes: AtomicU64,
+    changes: Changes,
     turns: RwLock<FixedMap<CanonicalId, Weak<Mutex<()>>>>,
 }
 
@@ -71,8 +72,9 @@ struct Kept {
     /// The last time at which the identity is known to have been current. The entry's age is measured from this time.
     confirmed: parking_lot::Mutex<Instant>,
     is_refreshing: AtomicBool,
-    /// Whether this process has changed the account since. The entry then serves only while the catalog is silent.
-    is_outdated: AtomicBool,
+    /// The count of this process's changes when the lookup began. After a later change of its account, the entry serves
+    /// only while the catalog is silent.
+    changes_before: u64,
 }
 
 impl Identities {
@@ -96,7 +98,7 @@ impl Identities {
             kept: RwLock::default(),
             unknown: RwLock::default(),
             sessions: RwLock::default(),
-            changes: AtomicU64::new(0),
+            changes: Changes::default(),
             turns: RwLock::default(),
         }))
     }
@@ -139,7 +141,9 @@ impl Identities {
             }
             return self.look_up(subject, now + IDENTITY_FIRST_WAIT_MAX).await.map_err(|error| error.refusal(subject));
         };
-        if age < IDENTITY_FRESH_MAX && !known.is_outdated.load(Ordering::SeqCst) {
+        let account = known.identity.principal().account();
+        let is_outdated = account.is_some_and(|(id, _)| self.0.changes.has_changed(id, known.changes_before));
+        if age < IDENTITY_FRESH_MAX && !is_outdated {
             if age >= IDENTITY_REFRESH {
                 self.refresh_in_background(subject, &known);
             }
@@ -173,12 +177,7 @@ impl Identities {
     /// changing the account.
     pub fn note_change(&self, account: &CanonicalId) {
         self.0.accounts.note_change(account);
-        self.0.changes.fetch_add(1, Ordering::SeqCst);
-        for known in self.0.kept.read().values() {
-            if known.identity.principal().account().is_some_and(|(own, _)| own == account) {
-                known.is_outdated.store(true, Ordering::SeqCst);
-            }
-        }
+        self.0.changes.note(account);
         self.0.unknown.write().clear();
     }
 
@@ -217,12 +216,12 @@ impl Identities {
 
     async fn look_up(&self, subject: &Subject, deadline: Instant) -> Result<Arc<Identity>, LookupError> {
         let asked = self.0.context.clock.now();
-        let changes = self.0.changes.load(Ordering::SeqCst);
+        let changes_before = self.0.changes.count();
         let identity = match self.0.finder.find(subject, deadline).await {
             Err(LookupError::Unknown) => {
                 self.0.kept.write().remove(subject);
                 self.keep_unknown(subject, asked);
-                if self.0.changes.load(Ordering::SeqCst) != changes {
+                if self.0.changes.count() != changes_before {
                     self.0.unknown.write().remove(subject);
                 }
                 return Err(LookupError::Unknown);
@@ -234,9 +233,9 @@ impl Identities {
             asked,
             confirmed: asked.into(),
             is_refreshing: false.into(),
-            is_outdated: false.into(),
+            changes_before,
         };
-        self.keep(subject, Arc::new(kept), changes);
+        self.keep(subject, Arc::new(kept));
         Ok(identity)
     }
 
@@ -258,9 +257,8 @@ impl Identities {
         unknown.insert(subject.clone(), asked);
     }
 
-    fn keep(&self, subject: &Subject, entry: Arc<Kept>, changes_before: u64) {
+    fn keep(&self, subject: &Subject, entry: Arc<Kept>) {
         let mut kept = self.0.kept.write();
-        entry.is_outdated.store(self.0.changes.load(Ordering::SeqCst) != changes_before, Ordering::SeqCst);
         if kept.len() >= IDENTITIES_KEPT_MAX && !kept.contains_key(subject) {
             // The cache is full, which is rare. Remove the expired entries. If it is still full, clear it.
             let oldest: Duration = IDENTITY_STALE_MAX;

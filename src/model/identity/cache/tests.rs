@@ -11,7 +11,7 @@ use cairn_metadata::ServiceError;
 use cairn_runtime::{Context, sim};
 use cairn_s3::S3ErrorCode;
 use cairn_s3::auth::SecretKey;
-use cairn_types::{AccountId, ClusterId, UnixMillis};
+use cairn_types::{AccountId, CanonicalId, ClusterId, UnixMillis};
 
 use super::super::token::{KeySource, Source, Token};
 use super::super::{Delegation, OciUserId, PublicKey, PublicKeyId};
@@ -217,6 +217,18 @@ fn a_revoked_key_is_refused_within_five_seconds() {
             assert_eq!(code(&identities).await, Some(S3ErrorCode::InvalidAccessKeyId));
         });
     }
+}
+
+#[test]
+fn a_change_by_this_process_applies_at_once() {
+    sim::run(1, |context| async move {
+        let (identities, root) = in_use(&context).await;
+        root.answer(knows_nobody);
+        identities.note_change(&CanonicalId { digits: "another".to_owned() });
+        assert_eq!(code(&identities).await, None);
+        identities.note_change(&CanonicalId::default());
+        assert_eq!(code(&identities).await, Some(S3ErrorCode::InvalidAccessKeyId));
+    });
 }
 
 #[test]
