@@ -40,7 +40,7 @@ pub const KV_READ_THREADS: usize = 4;
 /// Threads of one key-value engine for slow work: large writes, stalled writes, flushes, and replacing rows in bulk.
 /// They are separate from the read threads, so that a stalled write delays no read.
 pub const KV_WRITE_THREADS: usize = 3;
-/// A brief call wakes no thread if one was woken, or began a brief call, within this time. A read from the page cache
+/// A brief call wakes no thread if one was woken, or began a call, within this time. A read from the page cache
 /// takes far less, and a read from a disk more.
 pub const BRIEF_CALL_TIME: Duration = Duration::from_micros(100);
 /// Such a call wakes a thread after all if it waits this long. It is the resolution of the timers.
