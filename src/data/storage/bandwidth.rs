@@ -4,20 +4,15 @@
 //! `REBUILD_WAIT_MAX`. It begins earlier if one of these conditions holds:
 //!
 //! 1. Clients have not used the disk for a while. Then any number of transfers for rebuilding may run in parallel.
-//! 2. No other transfer is running, and no commit is expected. So rebuilding uses the gaps between client requests, one
-//!    transfer at a time.
+//! 2. No other transfer is running. So rebuilding uses the gaps between client requests, one transfer at a time.
 //! 3. Rebuilding has used less than its share of the disk, which is a tenth of all transferred bytes.
 
-use std::time::Duration;
-
-use cairn_runtime::select::select;
 use cairn_runtime::{Clock, Instant};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::limits::{
-    CLIENT_BYTES_PER_REBUILD_BYTE, CLIENTS_QUIET_AFTER, COMMIT_PAUSE_MAX, REBUILD_CREDIT_BYTES_MAX, REBUILD_WAIT_MAX,
-    TRANSFER_BYTES_MIN,
+    CLIENT_BYTES_PER_REBUILD_BYTE, CLIENTS_QUIET_AFTER, REBUILD_CREDIT_BYTES_MAX, REBUILD_WAIT_MAX, TRANSFER_BYTES_MIN,
 };
 use crate::service::Traffic;
 
@@ -38,10 +33,8 @@ struct State {
     /// Number of transfers for rebuilding that are under way.
     rebuilds: usize,
     last_client_end: Option<Instant>,
-    /// Until this time, the device is probably busy with a commit. See [`Bandwidth::expect_commit`].
-    commit_end: Option<Instant>,
-    /// Bytes that rebuilding may transfer although the disk is busy. Each transfer of a client adds to this credit.
-    /// Each transfer for rebuilding takes from it, also in a gap, so the credit is negative while the gaps are enough.
+    /// Bytes that rebuilding may transfer although the disk is busy. Each transfer of a client adds to this credit. The
+    /// credit becomes negative if a transfer for rebuilding is larger than the remaining credit.
     credit: i64,
 }
 
@@ -71,27 +64,10 @@ impl Bandwidth {
         Transfer { bandwidth: self, traffic }
     }
 
-    /// Leaves the device to the metadata log after a client's write that has taken `write_time`. The commit needs a
-    /// sync too, so it takes about as long. Each step of that sync would wait for another transfer for rebuilding.
-    pub(crate) fn expect_commit(&self, write_time: Duration) {
-        let end = self.clock.now() + write_time.min(COMMIT_PAUSE_MAX);
-        let mut state = self.state.lock();
-        state.commit_end = state.commit_end.max(Some(end));
-    }
-
     async fn begin_in_turn(&self, bytes: u64) {
         let _first = self.line.lock().await;
-        loop {
-            let now = self.clock.now();
-            if self.state.lock().try_begin_rebuild(bytes, now) {
-                return;
-            }
-            let commit_end = self.state.lock().commit_end.filter(|end| *end > now);
-            if let Some(end) = commit_end {
-                select(self.ended.notified(), self.clock.sleep_until(end)).await;
-            } else {
-                self.ended.notified().await;
-            }
+        while !self.state.lock().try_begin_rebuild(bytes, self.clock.now()) {
+            self.ended.notified().await;
         }
     }
 }
@@ -107,13 +83,10 @@ impl State {
     /// it has begun.
     fn try_begin_rebuild(&mut self, bytes: u64, now: Instant) -> bool {
         let is_quiet = self.last_client_end.is_none_or(|end| now >= end + CLIENTS_QUIET_AFTER);
-        let is_gap = self.rebuilds == 0 && self.commit_end.is_none_or(|end| now >= end);
-        let left = self.credit.saturating_sub_unsigned(bytes);
+        let is_free = self.clients == 0 && (is_quiet || self.rebuilds == 0);
         if self.credit > 0 {
-            self.credit = left;
-        } else if self.clients == 0 && (is_quiet || is_gap) {
-            self.credit = left.max(-REBUILD_CREDIT_BYTES_MAX.cast_signed());
-        } else {
+            self.credit = self.credit.saturating_sub_unsigned(bytes);
+        } else if !is_free {
             return false;
         }
         self.rebuilds += 1;
@@ -143,10 +116,9 @@ mod tests {
     use cairn_runtime::Context;
     use cairn_runtime::sim::SimWorld;
     use cairn_types::MIB;
-    use futures::FutureExt;
     use futures::future::{join, join_all};
 
-    use super::{Bandwidth, COMMIT_PAUSE_MAX, Traffic};
+    use super::{Bandwidth, Traffic};
 
     /// Time that the device needs for one transfer.
     const TRANSFER: Duration = Duration::from_millis(10);
@@ -188,32 +160,6 @@ mod tests {
             let (clients, rebuilds) = compete(1, Duration::from_millis(35)).await;
             assert!(clients.len() + rebuilds >= 950, "{} and {rebuilds}", clients.len());
             assert!(clients.iter().all(|latency| *latency <= 2 * TRANSFER), "{clients:?}");
-        });
-    }
-
-    #[test]
-    fn rebuilding_that_has_had_its_share_in_the_gaps_starts_nothing_beside_a_client() {
-        SimWorld::run(1, |_| async {
-            let bandwidth = Bandwidth::new(Context::current().clock);
-            drop(bandwidth.begin(Traffic::Rebuild, MIB).await);
-            let _client = bandwidth.begin(Traffic::Client, MIB).await;
-            assert!(bandwidth.begin(Traffic::Rebuild, MIB).now_or_never().is_none());
-        });
-    }
-
-    #[test]
-    fn rebuilding_leaves_the_device_to_the_commit_after_a_write() {
-        SimWorld::run(1, |_| async {
-            let clock = Context::current().clock;
-            let bandwidth = Bandwidth::new(clock.clone());
-            drop(bandwidth.begin(Traffic::Rebuild, MIB).await);
-            for (write_time, pause) in [(TRANSFER / 2, TRANSFER / 2), (100 * TRANSFER, COMMIT_PAUSE_MAX)] {
-                drop(bandwidth.begin(Traffic::Client, MIB).await);
-                bandwidth.expect_commit(write_time);
-                let written = clock.now();
-                drop(bandwidth.begin(Traffic::Rebuild, MIB).await);
-                assert_eq!(clock.now() - written, pause);
-            }
         });
     }
 

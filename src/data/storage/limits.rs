@@ -150,10 +150,6 @@ pub const REBUILD_CREDIT_BYTES_MAX: u64 = 4 * MIB;
 /// Rebuilding may use all of a disk's bandwidth once clients have not used the disk for this long.
 pub const CLIENTS_QUIET_AFTER: Duration = Duration::from_millis(200);
 
-/// Longest time for which rebuilding leaves a device to the commit that follows a client's write. A commit on an SSD
-/// takes less. On a slower device, longer pauses would leave too few gaps.
-pub(crate) const COMMIT_PAUSE_MAX: Duration = Duration::from_millis(10);
-
 /// Longest time that rebuilding waits for a busy disk. The read or write then begins anyway, so that it can still
 /// finish before its deadline.
 pub const REBUILD_WAIT_MAX: Duration = Duration::from_secs(4);

@@ -365,14 +365,7 @@ impl FragmentService for StorageNode {
         let put = async {
             let _transfer = mounted.bandwidth.begin(fragment.traffic, bytes as u64).await;
             let _write = mounted.puts.begin();
-            // Only `cairn server` has a host. It keeps the metadata on the devices of its fragments.
-            let precedes_commit = fragment.traffic == Traffic::Client && self.host.get().is_some();
-            let began = self.clock.now();
-            let stored = mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await;
-            if precedes_commit {
-                mounted.bandwidth.expect_commit(self.clock.now() - began);
-            }
-            stored
+            mounted.watch_progress(&self.clock, mounted.store.put(fragment_of(fragment))).await
         };
         let put = Span::step("write fragment").with_number("cairn.disk", room.disk.0).run(put);
         // A timeout is reported as `Lost` (outcome unknown), because the fragment may still become durable later.
