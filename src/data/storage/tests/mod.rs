@@ -458,6 +458,7 @@ fn a_full_disk_reports_its_missing_bytes_and_serves_only_reads() {
         assert_eq!((directory.is_up(DISK), directory.takes_writes(DISK)), (true, false));
 
         device.set_capacity(8 * MIB + status[0].missing_bytes);
+        context.clock.sleep(LOOK_SHARED_FOR).await;
         assert_eq!(client.status(after(1_000)).await.unwrap()[0].missing_bytes, 0);
         directory.ping(&mut BTreeSet::new()).await;
         assert!(directory.takes_writes(DISK));

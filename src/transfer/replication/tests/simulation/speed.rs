@@ -53,13 +53,13 @@ fn the_lag_stays_low_under_five_hundred_overwrites_of_one_key_a_second() {
     });
 }
 
-/// Returns the time in which east ships a backlog of 192 MiB.
+/// Returns the time in which east ships a backlog of 320 MiB.
 fn time_of_backlog(replicators: usize) -> Duration {
     with_replicators(replicators, async |Stage { east, west, history, .. }| {
         set_paused(east, Some(west)).await;
         let body = body(MIB as usize, 1);
         let put = async |number| drop(east.put(&format!("key {number}"), &body).await);
-        stream::iter(0..192).for_each_concurrent(32, |number| Box::pin(put(number))).await;
+        stream::iter(0..320).for_each_concurrent(32, |number| Box::pin(put(number))).await;
         set_paused(east, None).await;
         // Start measuring at the first batch, because the replicators need a moment to notice that the pause is over.
         while history.lock().batches == 0 {
