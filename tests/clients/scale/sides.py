@@ -118,10 +118,11 @@ def start(options: argparse.Namespace, folder: Path, count: int, stack: ExitStac
     server.disk_count, server.segment_size = disks, None
     stack.callback(server.close)
     store = Store(server.start().endpoint, [server.daemon.pid])
-    # A start may find a compaction to do, which is no idle work.
-    settle(store)
+    side = Side(server, store, count, options)
+    # A start may find a long compaction to do. If that counted as idle work, the engine would always seem settled.
+    side.wait_for_engine()
     store.idle_share = idle_share(store)
-    return Side(server, store, count, options)
+    return side
 
 
 def take_turns(title: str, sides: list[Side], load: Load) -> None:
