@@ -134,7 +134,8 @@ def duration(work: Callable[[Side], object], side: Side) -> Run:
 def measure_tenants(options: argparse.Namespace) -> None:
     many = f"{options.tenants:,} users and buckets"
     with filled_sides(options, [USUAL_TENANTS, options.tenants], Contents("tenants", store_tenants)) as sides:
-        seconds = options.rounds * options.seconds
+        # An idle server wakes up once a second, so a shorter time may see no work at all.
+        seconds = max(2, options.rounds * options.seconds)
         print_row(f"idle second, {many}", sides, cpu_during(sides, lambda: time.sleep(seconds) or seconds))
         print_row(f"GET by one of {many}", sides, requests(sides, "GET", lambda _: [0]))
         for method in ("GET", "PUT"):
