@@ -255,6 +255,13 @@ pub const DIGEST_EVERY: u64 = 256;
 /// Number of recent running digests that a member remembers for the comparison.
 pub const DIGESTS_KEPT: usize = 64;
 
+/// After this many lookups in a row have missed the cache, further ones skip it. A miss wastes about as much time as a
+/// hit saves, and a cache that answers every second lookup seldom misses so often in a row.
+pub(crate) const MISSES_BEFORE_SKIPPING: u32 = 8;
+
+/// While lookups skip the cache, one in this many still tries it, to notice that it answers again.
+pub(crate) const LOOKUPS_PER_CACHE_TRY: u32 = 16;
+
 /// A starting node must announce its start to a majority of each of its shards. This is the pause between attempts.
 pub const HELLO_PAUSE: Duration = Duration::from_millis(200);
 

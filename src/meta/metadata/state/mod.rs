@@ -22,6 +22,7 @@
 
 mod apply;
 mod machine;
+mod misses;
 mod shard_state;
 mod snapshot;
 mod view;

@@ -19,6 +19,7 @@ use cairn_types::record::record;
 use cairn_types::{ClusterId, ShardId};
 use parking_lot::Mutex;
 
+use super::misses::Misses;
 use super::view::{Blocking, Cached};
 use crate::limits::{APPLY_STALL, DIGEST_EVERY, DIGESTS_KEPT, SPACE_PAUSE};
 use crate::raft::{LogId, LogIdRecord, Membership, StoredMembership, StoredMembershipRecord};
@@ -51,6 +52,7 @@ pub(crate) struct ShardState {
     applying_since: Mutex<Option<Instant>>,
     flushed: Mutex<Option<LogId>>,
     digests: Mutex<VecDeque<DigestAt>>,
+    misses: Misses,
     /// `true` once the node has stopped hosting the shard; no rows may be written after that. The lock is held during
     /// every write.
     is_given_up: tokio::sync::Mutex<bool>,
@@ -73,7 +75,7 @@ impl ShardState {
         let flushed = Mutex::new(progress.applied);
         let (progress, is_given_up) = (Mutex::new(progress), tokio::sync::Mutex::default());
         let (applying_since, digests) = (Mutex::default(), Mutex::default());
-        Ok(Self { parts, progress, applied, applying_since, flushed, digests, is_given_up })
+        Ok(Self { parts, progress, applied, applying_since, flushed, digests, misses: Misses::default(), is_given_up })
     }
 
     pub(crate) fn progress(&self) -> Progress {
@@ -193,15 +195,18 @@ impl ShardState {
     /// Answers a query from cached rows if possible. Otherwise reads the rows on a thread that is allowed to block. In
     /// both cases all rows come from one consistent view, even if commands are applied meanwhile.
     pub(crate) async fn answer(&self, query: Arc<Query>) -> Result<Answer, ReadError> {
-        let view = self.parts.kv.snapshot();
-        let mut context = None;
-        match answer_from(&Cached(view.as_ref()), &self.parts, &mut context, &query) {
-            Err(ReadError::NotCached) => {}
-            answered => return answered,
+        let is_lookup = matches!(*query, Query::LookupVersion(_));
+        if !is_lookup || self.misses.should_try_cache() {
+            let answered = answer_from(&Cached(self.parts.kv.snapshot().as_ref()), &self.parts, &query);
+            if !matches!(answered, Err(ReadError::NotCached)) {
+                if is_lookup {
+                    self.misses.note_hit();
+                }
+                return answered;
+            }
         }
         let parts = self.parts.clone();
-        // The second attempt keeps the view, so that it need not read the context again.
-        let work = move |_: &dyn KvRead| answer_from(&Blocking(view.as_ref()), &parts, &mut context, &query);
+        let work = move |view: &dyn KvRead| answer_from(&Blocking(view), &parts, &query);
         kv::read(self.parts.kv.as_ref(), work).await.map_err(|error| ReadError::Engine(error.to_string()))?
     }
 
@@ -224,18 +229,8 @@ impl ShardState {
 }
 
 /// Answers a query. The range of object keys that the shard owns is read from the same `view` as the other rows.
-/// `context` keeps that range for another attempt with the same rows.
-fn answer_from(
-    view: &dyn CatalogRead,
-    parts: &StateParts,
-    context: &mut Option<ShardContext>,
-    query: &Query,
-) -> Result<Answer, ReadError> {
-    let shard = match context {
-        Some(shard) => shard,
-        None => context.insert(parts.context(view)?),
-    };
-    cairn_catalog::answer::answer(view, shard, query)
+fn answer_from(view: &dyn CatalogRead, parts: &StateParts, query: &Query) -> Result<Answer, ReadError> {
+    cairn_catalog::answer::answer(view, &parts.context(view)?, query)
 }
 
 fn check_is_kept(is_given_up: bool) -> io::Result<()> {
