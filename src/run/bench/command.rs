@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 use cairn_s3::auth::SecretKey;
 
 use crate::arguments::{BenchArguments, BenchCommand, FloorArguments, RunArguments, TableArguments};
-use crate::drive::{drive, make_bucket, set_policy};
+use crate::drive::{drive, make_bucket, run_request, set_policy};
 use crate::floor::{FLOOR_TIME, measure_cpu_costs, measure_floor};
 use crate::keys::KeySet;
 use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
@@ -63,7 +63,9 @@ fn run_one(arguments: &RunArguments) -> Result<()> {
     let probe = ServerProbe { pid: arguments.pid, metrics: arguments.metrics_url.clone() };
     let load = load_of(arguments)?;
     make_bucket(&load, &target)?;
-    if !arguments.stored {
+    if arguments.stored {
+        check_stored(&load, &target)?;
+    } else {
         prepare(&load, arguments.objects, &target)?;
     }
     let row = measured(&load, &target, &probe)?;
@@ -121,6 +123,26 @@ fn prepare(load: &Load, objects: u64, target: &BenchTarget) -> Result<()> {
         Some(error) => bail!("could not store the objects that the workload needs: {error}"),
         None => Ok(()),
     }
+}
+
+/// Checks the first and the last object of an earlier run, for the workloads whose own answers prove too little: a copy
+/// does not report its size, and the deletion of a missing key succeeds.
+pub(crate) fn check_stored(load: &Load, target: &BenchTarget) -> Result<()> {
+    let Some(last) = load.keys.made().checked_sub(1) else { return Ok(()) };
+    run_request(load, target, async |worker| {
+        for number in [0, last] {
+            let described = match load.workload {
+                Workload::Copy => worker.describe(number).await,
+                Workload::Delete | Workload::DeleteObjects => worker.describe_any_size(number).await,
+                _ => return Ok(()),
+            };
+            described.with_context(|| {
+                let key = load.keys.key(number);
+                format!("--stored needs the object {key}: give --objects, --folders and --size of the earlier run")
+            })?;
+        }
+        Ok(())
+    })
 }
 
 /// Runs a load and measures the server's CPU time, memory and disk writes during it.

@@ -70,7 +70,7 @@ pub(crate) fn run_request<T: Send>(
     target: &BenchTarget,
     request: impl AsyncFnOnce(&mut Worker) -> Result<T> + Send,
 ) -> Result<T> {
-    let mut worker = Worker::new(&Arc::new(load.clone()), target, 0);
+    let mut worker = Worker::new(&Arc::new(load.clone()), target);
     let runtime = runtime()?;
     thread::scope(|scope| {
         let made = scope.spawn(move || runtime.block_on(request(&mut worker)));
@@ -122,7 +122,7 @@ fn run_thread(load: &Arc<Load>, target: &BenchTarget, shared: &Arc<Shared>, numb
         let runtime = runtime()?;
         let first = load.connections * number / shared.threads;
         let end = load.connections * (number + 1) / shared.threads;
-        let workers = runtime.block_on(connect(load, target, first..end))?;
+        let workers = runtime.block_on(connect(load, target, end - first))?;
         Ok((runtime, workers))
     })?;
     let start = *shared.start.get_or_init(Instant::now);
@@ -132,10 +132,10 @@ fn run_thread(load: &Arc<Load>, target: &BenchTarget, shared: &Arc<Shared>, numb
     }
 }
 
-async fn connect(load: &Arc<Load>, target: &BenchTarget, numbers: std::ops::Range<usize>) -> Result<Vec<Worker>> {
-    let mut workers = Vec::with_capacity(numbers.len());
-    for number in numbers {
-        let mut worker = Worker::new(load, target, number as u64);
+async fn connect(load: &Arc<Load>, target: &BenchTarget, count: usize) -> Result<Vec<Worker>> {
+    let mut workers = Vec::with_capacity(count);
+    for _ in 0..count {
+        let mut worker = Worker::new(load, target);
         worker.connect().await?;
         workers.push(worker);
     }

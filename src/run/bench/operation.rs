@@ -64,14 +64,14 @@ struct Walk {
 }
 
 impl Worker {
-    /// Creates a worker for the load. `number` seeds its random choice of keys, so each worker needs a different
-    /// number.
-    pub(crate) fn new(load: &Arc<Load>, target: &BenchTarget, number: u64) -> Self {
+    /// Creates a worker for the load. Its random keys differ in each run: otherwise a second run would find them all in
+    /// the server's caches.
+    pub(crate) fn new(load: &Arc<Load>, target: &BenchTarget) -> Self {
         Self {
             load: Arc::clone(load),
             connection: Connection::new(&target.endpoint),
             signer: Signer::new(target),
-            random: Random::new(number),
+            random: Random::unique(),
             walk: Walk::default(),
         }
     }
@@ -223,10 +223,16 @@ impl Worker {
 
     /// Returns the answer to a HEAD request for an object that must exist.
     pub(crate) async fn describe(&mut self, number: u64) -> Result<HttpAnswer> {
+        let answer = self.describe_any_size(number).await?;
+        self.expect_whole(&answer)?;
+        Ok(answer)
+    }
+
+    /// Like [`Worker::describe`], but accepts an object whose size differs from the load's.
+    pub(crate) async fn describe_any_size(&mut self, number: u64) -> Result<HttpAnswer> {
         let path = self.path(number);
         let answer = self.send("HEAD", &path, "", BodyHandling::Absent).await?;
         expect(&answer, 200)?;
-        self.expect_whole(&answer)?;
         Ok(answer)
     }
 

@@ -1,12 +1,20 @@
-//! A small random number generator. It returns the same numbers in every run, so that two runs ask for the same keys.
+//! A small random number generator.
+
+use std::hash::{BuildHasher, RandomState};
 
 /// The SplitMix64 algorithm.
 #[derive(Debug, Clone)]
 pub(crate) struct Random(u64);
 
 impl Random {
+    /// Creates a generator that returns the same numbers in every run.
     pub(crate) fn new(seed: u64) -> Self {
         Self(seed)
+    }
+
+    /// Creates a generator whose numbers differ from those of every other one.
+    pub(crate) fn unique() -> Self {
+        Self(RandomState::new().hash_one(()))
     }
 
     pub(crate) fn next(&mut self) -> u64 {

@@ -6,10 +6,12 @@ use std::time::Duration;
 use cairn_s3::auth::SecretKey;
 use clap::ValueEnum;
 
+use crate::command::check_stored;
 use crate::drive::{drive, make_bucket};
 use crate::fake_server::FakeServer;
 use crate::keys::KeySet;
 use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
+use crate::operation::Worker;
 use crate::payload::{LoadPayload, PayloadSigning};
 use crate::size::ByteSize;
 use crate::target::BenchTarget;
@@ -106,6 +108,31 @@ fn each_copy_gets_a_new_key_and_a_late_failure_is_an_error() {
     server.forget_all();
     let outcome = drive(&copies, &target(&server)).unwrap();
     assert_eq!((outcome.operations, outcome.errors), (0, 5));
+}
+
+#[test]
+fn stored_objects_that_differ_from_the_options_are_refused_before_copies_and_deletes() {
+    let server = FakeServer::start(Duration::ZERO);
+    let puts = after_puts(&server, 5);
+    let is_accepted = |workload, keys, size| {
+        let payload = LoadPayload::new(ByteSize(size), PayloadSigning::Unsigned);
+        check_stored(&Load { workload, keys: Arc::new(keys), payload, ..puts.clone() }, &target(&server)).is_ok()
+    };
+    for workload in [Workload::Copy, Workload::Delete, Workload::DeleteObjects] {
+        assert!(is_accepted(workload, KeySet::stored("k", 5), 100_000));
+        assert!(!is_accepted(workload, KeySet::stored("k", 6), 100_000));
+        assert!(!is_accepted(workload, KeySet::stored("k", 5).in_folders(1), 100_000));
+        assert_eq!(is_accepted(workload, KeySet::stored("k", 5), 1), workload != Workload::Copy);
+    }
+}
+
+#[test]
+fn a_second_run_reads_other_keys_than_the_first() {
+    let server = FakeServer::start(Duration::ZERO);
+    let keys = Arc::new(KeySet::stored("k", u64::MAX));
+    let heads = Arc::new(Load { keys, ..load(Workload::Head, Stop::Operations(1)) });
+    let first_read = || Worker::new(&heads, &target(&server)).next().unwrap();
+    assert_ne!(first_read(), first_read());
 }
 
 #[test]
