@@ -75,8 +75,15 @@ fn a_flipped_bit_in_the_cache_is_corrected_and_its_fragment_is_noted() {
         with_cached_object(|cluster, body| async move {
             flip_cell(&cluster, &body, cell).await;
             assert!(cluster.get("key").await.unwrap() == body, "cell {cell}");
-            cluster.sleep(5_000).await;
-            let missing = cluster.open("key").await.first_blob().unwrap().missing;
+            let deadline = cluster.deadline();
+            let missing = loop {
+                let missing = cluster.open("key").await.first_blob().unwrap().missing;
+                if !missing.is_empty() {
+                    break missing;
+                }
+                assert!(cluster.context.clock.now() < deadline, "cell {cell}: the fragment is not noted");
+                cluster.sleep(100).await;
+            };
             assert_eq!(missing.numbers().map(usize::from).collect::<Vec<_>>(), [cell % 4]);
         });
     }

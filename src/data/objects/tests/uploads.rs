@@ -55,7 +55,8 @@ fn complete(upload: UploadId, parts: Vec<ListedUploadPart>) -> CompleteParts {
 #[test]
 fn a_copy_knows_the_md5_of_a_range_that_is_exactly_one_part() {
     on_cluster(6, |cluster| async move {
-        let (first, last) = (body(PART, 58), body(10, 59));
+        let first = body(PART, 58);
+        let last = body(10, 59);
         let upload = begin(&cluster, None).await;
         let parts =
             vec![put_part(&cluster, upload, 2, &first, None).await, put_part(&cluster, upload, 7, &last, None).await];
