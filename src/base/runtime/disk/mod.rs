@@ -37,9 +37,9 @@ pub struct Space {
 /// How to read a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadMode {
-    /// Through the page cache. For short reads that may be repeated.
+    /// Through the page cache. For short reads, and for long ones that are repeated.
     Cached,
-    /// Without the page cache. For long reads, scrub and compaction. Offset and length need no alignment.
+    /// Without the page cache. For a first long read, scrub and compaction. Offset and length need no alignment.
     Direct,
 }
 

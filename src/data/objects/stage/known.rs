@@ -1,9 +1,13 @@
 //! Decides which digests a copy takes over from its source's row. The copy computes all others.
 //!
 //! # Invariants
-//! A digest is taken over only if it covers exactly the copied bytes, this cluster has computed or verified it, and the
-//! bytes are read from this cluster's disks, where every cell is checked (D6 in docs/internals/invariants.md). All
+//! A digest is taken over only if it covers exactly the copied bytes, a Cairn cluster has computed or verified it, and
+//! the bytes are read from this cluster's disks, where every cell is checked (D6 in docs/internals/invariants.md). All
 //! digests describe the plain bytes, so the encryption of the copy does not matter.
+//!
+//! A version that came from elsewhere looks like an upload after a rename, or after a migration's conflict is settled.
+//! Its digests hold too. Those of a replica were computed in the source region, and its bytes are checked by their CRC
+//! on arrival, or else by their decryption. A migration marks an ETag as an MD5 only if the bytes match.
 
 use std::ops::Range;
 

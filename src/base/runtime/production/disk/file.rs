@@ -21,9 +21,9 @@ pub(super) struct RealFile(Arc<Handles>);
 
 struct Handles {
     disk: Arc<Inner>,
-    /// For writes, syncs and long reads.
+    /// For writes, syncs and `ReadMode::Direct`.
     direct: OwnedFd,
-    /// For short reads.
+    /// For reads through the page cache.
     cached: OwnedFd,
 }
 
