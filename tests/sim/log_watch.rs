@@ -21,6 +21,10 @@ use tracing::{Event, Level, Metadata, Subscriber};
 const EXPECTED: &[(&str, &str)] = &[
     // The operator pulls drives out of running nodes, also in the middle of a write.
     ("cairn_journal::writer", "the simulated disk lost power"),
+    // Real processes never show these, because `cairn_telemetry::start` filters them out: a call has reached a member
+    // that was stopped, or a change of members has met an election.
+    ("openraft::raft::raft_inner", "error: raft stopped"),
+    ("openraft::raft::api::management", " step error: "),
 ];
 
 /// A warning that fails a run like an error: a store must open after every crash, with the index that it has.

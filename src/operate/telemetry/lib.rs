@@ -25,11 +25,11 @@ pub fn start(level: &str, json: bool) -> Result<()> {
         .with_env_filter(filter)
         .with_span_events(FmtSpan::NONE)
         .with_writer(|| Escaping(std::io::stderr()));
-    let quiet_stop = filter_fn(|event| !reports_stopped_member(event));
+    let without_routine = filter_fn(|event| !is_routine_error(event));
     let started = if json {
-        builder.json().finish().with(quiet_stop).try_init()
+        builder.json().finish().with(without_routine).try_init()
     } else {
-        builder.with_ansi(false).finish().with(quiet_stop).try_init()
+        builder.with_ansi(false).finish().with(without_routine).try_init()
     };
     started.map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
 }
@@ -55,11 +55,17 @@ impl<W: std::io::Write> std::io::Write for Escaping<W> {
     }
 }
 
-/// Returns whether openraft reports that a heartbeat or an append has found its member stopped. These two modules log
-/// no other error. That is normal during a stop, and a member that fails logs its own error.
-fn reports_stopped_member(event: &Metadata<'_>) -> bool {
-    *event.level() == Level::ERROR
-        && matches!(event.target(), "openraft::core::heartbeat::worker" | "openraft::raft::stream_append")
+/// Returns whether openraft logs an error that needs no operator. The modules below log no other errors.
+fn is_routine_error(event: &Metadata<'_>) -> bool {
+    const MODULES: [&str; 3] = [
+        // A heartbeat or an append has found its member stopped. That is normal during a stop, and a member that fails
+        // logs its own error.
+        "openraft::core::heartbeat::worker",
+        "openraft::raft::stream_append",
+        // A change of members has met an election or an earlier change. Its caller gets the error, and tries again.
+        "openraft::raft::api::management",
+    ];
+    *event.level() == Level::ERROR && MODULES.contains(&event.target())
 }
 
 #[cfg(test)]
@@ -78,11 +84,12 @@ mod tests {
     }
 
     #[test]
-    fn a_late_heartbeat_or_append_is_no_error_but_a_failed_member_is() {
+    fn a_late_heartbeat_or_an_interrupted_change_of_members_is_no_error_but_a_failed_member_is() {
         let _alone = SUBSCRIBERS.lock();
         super::start("warn", false).unwrap();
         assert!(!enabled!(target: "openraft::core::heartbeat::worker", Level::ERROR));
         assert!(!enabled!(target: "openraft::raft::stream_append", Level::ERROR));
+        assert!(!enabled!(target: "openraft::raft::api::management", Level::ERROR));
         assert!(enabled!(target: "openraft::core::heartbeat::worker", Level::WARN));
         assert!(enabled!(target: "openraft::core::raft_core", Level::ERROR));
         assert_eq!(LevelFilter::current(), LevelFilter::WARN);
