@@ -57,6 +57,11 @@ impl Voters {
         if let Some(node) = dead_voter(now).find(is_new) {
             return Err(format!("{shard} has made {node} a voter, which is down"));
         }
+        // openraft removes one voter in a single entry, without a joint configuration.
+        let has_shrunk = self.voters.get(&shard).is_some_and(|known| known.len() > voters.len());
+        if has_shrunk && 2 * dead_voter(now).count() >= voters.len() {
+            return Err(format!("{shard} has shrunk to the voters {voters:?}, of which no majority runs"));
+        }
         let stuck_since = self.changing.of(&shard).filter(|began| *began <= before(now, CHANGE_STUCK));
         match stuck_since.and_then(|began| dead_voter(began).next()) {
             Some(node) => Err(format!("{shard} has begun a change of voters that needs {node}, which was down")),
@@ -122,6 +127,12 @@ mod tests {
     fn a_dead_node_may_leave_but_not_join() {
         assert!(after_deaths().update(&running(&[1, 2], false), second(2)).is_ok());
         assert!(after_deaths().update(&running(&[1, 2, 4], false), second(2)).is_err());
+    }
+
+    #[test]
+    fn a_shard_may_shrink_onto_a_node_only_in_the_moment_of_its_death() {
+        assert!(after_deaths().update(&running(&[1, 3], false), second(0)).is_ok());
+        assert!(after_deaths().update(&running(&[1, 3], false), second(2)).is_err());
     }
 
     #[test]
