@@ -62,7 +62,7 @@ fn is_routine_error(event: &Metadata<'_>) -> bool {
         // logs its own error.
         "openraft::core::heartbeat::worker",
         "openraft::raft::stream_append",
-        // A change of members has met an election or an earlier change. Its caller gets the error, and tries again.
+        // A change of members has failed, usually for an election. Its caller tries again, and warns of an invalid one.
         "openraft::raft::api::management",
     ];
     *event.level() == Level::ERROR && MODULES.contains(&event.target())

@@ -13,7 +13,7 @@ use cairn_types::planted::Bug;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, EmptyNode};
 
 use super::{Node, Shard};
@@ -97,7 +97,7 @@ impl Shard {
         if !Bug::SilentVotersTrusted.is_planted() && !self.has_ready_majority(node, &to).await {
             return Err(ServiceError::Busy);
         }
-        // The old voters must agree too. A majority of two is both, so the majority of `to` does not imply it.
+        // Two voters shrink to one only while both work. Raft would let the remaining voter commit that change alone.
         if from.len() == 2 && to.len() == 1 && !self.has_ready_majority(node, &from).await {
             return Err(ServiceError::Busy);
         }
@@ -207,8 +207,14 @@ fn change_error(error: &ChangeError) -> ServiceError {
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => {
             ServiceError::NotLeader { hint: forward.leader_id }
         }
-        RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(
+            error @ (ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_)),
+        )) => {
             tracing::debug!(%error, "the members of a shard cannot be changed now");
+            ServiceError::Busy
+        }
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
+            tracing::warn!(%error, "a change of a shard's members is invalid; the next check plans a new one");
             ServiceError::Busy
         }
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_) | ClientWriteError::PreconditionFailed(_))
