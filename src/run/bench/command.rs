@@ -10,6 +10,7 @@ use crate::arguments::{BenchArguments, BenchCommand, FloorArguments, RunArgument
 use crate::drive::{drive, make_bucket, run_request, set_policy};
 use crate::floor::{FLOOR_TIME, measure_cpu_costs, measure_floor};
 use crate::keys::KeySet;
+use crate::limits::DELETE_KEYS;
 use crate::load::{Load, Pace, PolicyChoice, Stop, Workload};
 use crate::payload::LoadPayload;
 use crate::server_process::ServerProcess;
@@ -125,18 +126,27 @@ fn prepare(load: &Load, objects: u64, target: &BenchTarget) -> Result<()> {
     }
 }
 
-/// Checks the first and the last object of an earlier run, for the workloads whose own answers prove too little: a copy
-/// does not report its size, and the deletion of a missing key succeeds.
+/// Checks the first and the last object that a load can reach, for the workloads whose own answers prove too little: a
+/// copy does not report its size, and the deletion of a missing key succeeds.
 pub(crate) fn check_stored(load: &Load, target: &BenchTarget) -> Result<()> {
-    let Some(last) = load.keys.made().checked_sub(1) else { return Ok(()) };
+    let operations = match load.stop {
+        Stop::Operations(operations) | Stop::Either { operations, .. } => operations,
+        Stop::After(_) => u64::MAX,
+    };
+    let reached = match load.workload {
+        Workload::Copy => u64::MAX,
+        Workload::Delete => operations,
+        Workload::DeleteObjects => operations.saturating_mul(DELETE_KEYS),
+        _ => 0,
+    };
+    let Some(last) = load.keys.made().min(reached).checked_sub(1) else { return Ok(()) };
     run_request(load, target, async |worker| {
         for number in [0, last] {
-            let described = match load.workload {
-                Workload::Copy => worker.describe(number).await,
-                Workload::Delete | Workload::DeleteObjects => worker.describe_any_size(number).await,
-                _ => return Ok(()),
+            let checked = match load.workload {
+                Workload::Copy => worker.describe(number).await.map(drop),
+                _ => worker.refuse_if_missing(number).await,
             };
-            described.with_context(|| {
+            checked.with_context(|| {
                 let key = load.keys.key(number);
                 format!("--stored needs the object {key}: give --objects, --folders and --size of the earlier run")
             })?;

@@ -223,17 +223,20 @@ impl Worker {
 
     /// Returns the answer to a HEAD request for an object that must exist.
     pub(crate) async fn describe(&mut self, number: u64) -> Result<HttpAnswer> {
-        let answer = self.describe_any_size(number).await?;
+        let path = self.path(number);
+        let answer = self.send("HEAD", &path, "", BodyHandling::Absent).await?;
+        expect(&answer, 200)?;
         self.expect_whole(&answer)?;
         Ok(answer)
     }
 
-    /// Like [`Worker::describe`], but accepts an object whose size differs from the load's.
-    pub(crate) async fn describe_any_size(&mut self, number: u64) -> Result<HttpAnswer> {
+    /// Fails if the server says that an object is missing. A key that may only delete gets no such answer, and passes.
+    pub(crate) async fn refuse_if_missing(&mut self, number: u64) -> Result<()> {
         let path = self.path(number);
-        let answer = self.send("HEAD", &path, "", BodyHandling::Absent).await?;
-        expect(&answer, 200)?;
-        Ok(answer)
+        if self.send("HEAD", &path, "", BodyHandling::Absent).await?.status == 404 {
+            bail!("the object does not exist");
+        }
+        Ok(())
     }
 
     /// Deletes the latest version of an object by its version id.

@@ -113,7 +113,7 @@ fn each_copy_gets_a_new_key_and_a_late_failure_is_an_error() {
 #[test]
 fn stored_objects_that_differ_from_the_options_are_refused_before_copies_and_deletes() {
     let server = FakeServer::start(Duration::ZERO);
-    let puts = after_puts(&server, 5);
+    let puts = Load { stop: Stop::Operations(6), ..after_puts(&server, 5) };
     let is_accepted = |workload, keys, size| {
         let payload = LoadPayload::new(ByteSize(size), PayloadSigning::Unsigned);
         check_stored(&Load { workload, keys: Arc::new(keys), payload, ..puts.clone() }, &target(&server)).is_ok()
@@ -124,6 +124,9 @@ fn stored_objects_that_differ_from_the_options_are_refused_before_copies_and_del
         assert!(!is_accepted(workload, KeySet::stored("k", 5).in_folders(1), 100_000));
         assert_eq!(is_accepted(workload, KeySet::stored("k", 5), 1), workload != Workload::Copy);
     }
+    let keys = Arc::new(KeySet::stored("k", 10_000));
+    let few = Load { workload: Workload::Delete, keys, stop: Stop::Operations(5), ..puts };
+    check_stored(&few, &target(&server)).expect("the load deletes only keys that exist");
 }
 
 #[test]
