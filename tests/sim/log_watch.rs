@@ -22,9 +22,13 @@ const EXPECTED: &[(&str, &str)] = &[
     // The operator pulls drives out of running nodes, also in the middle of a write.
     ("cairn_journal::writer", "the simulated disk lost power"),
     // Real processes never show these, because `cairn_telemetry::start` filters them out: a call has reached a member
-    // that was stopped, or a change of members has met an election.
+    // that was stopped, or a change of members has met an election or an earlier change.
     ("openraft::raft::raft_inner", "error: raft stopped"),
-    ("openraft::raft::api::management", " step error: "),
+    ("openraft::raft::raft_inner", "failed to receive from RaftCore"),
+    ("openraft::raft::api::management", "step error: has to forward request to"),
+    ("openraft::raft::api::management", "step error: log entry discarded on leader change"),
+    ("openraft::raft::api::management", "step error: membership change is blocked"),
+    ("openraft::raft::api::management", "step error: the cluster is already undergoing a configuration change"),
 ];
 
 /// A warning that fails a run like an error: a store must open after every crash, with the index that it has.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cairn_metadata::limits::VOTERS_MAX;
 use cairn_metadata::{Health, NodeStatus, ShardStatus};
-use cairn_types::{NodeId, ShardId, UnixMillis};
+use cairn_types::{LogIndex, NodeId, ShardId, UnixMillis};
 
 use super::{CLAIM_LAG, Since, before};
 
@@ -20,6 +20,8 @@ const CHANGE_STUCK: Duration = Duration::from_secs(5);
 pub(super) struct Voters {
     /// The voters of each shard. During a change, these are the old and the new ones together.
     voters: BTreeMap<ShardId, BTreeSet<NodeId>>,
+    /// The highest term and log index that were seen in each shard.
+    newest: BTreeMap<ShardId, (u64, LogIndex)>,
     /// Nodes that are voters of a shard, or learners, and do not run.
     down: Since<NodeId>,
     changing: Since<ShardId>,
@@ -45,6 +47,12 @@ impl Voters {
             let live = voters.iter().filter(|node| !is_down(node)).count();
             short.extend((live + 1..=VOTERS_MAX).map(|count| (shard, count)));
             self.check_change(shard, &voters, now)?;
+            // If the nodes with the newest entries are down, the voters only seem to have changed back.
+            let position = (status.term, status.last);
+            if self.newest.get(&shard).is_none_or(|newest| *newest <= position) {
+                self.newest.insert(shard, position);
+                self.check_shrinking(shard, &voters, now)?;
+            }
             self.voters.insert(shard, voters);
         }
         self.short.update(short, now);
@@ -57,16 +65,21 @@ impl Voters {
         if let Some(node) = dead_voter(now).find(is_new) {
             return Err(format!("{shard} has made {node} a voter, which is down"));
         }
-        // openraft removes one voter in a single entry, without a joint configuration.
-        let has_shrunk = self.voters.get(&shard).is_some_and(|known| known.len() > voters.len());
-        if has_shrunk && 2 * dead_voter(now).count() >= voters.len() {
-            return Err(format!("{shard} has shrunk to the voters {voters:?}, of which no majority runs"));
-        }
         let stuck_since = self.changing.of(&shard).filter(|began| *began <= before(now, CHANGE_STUCK));
         match stuck_since.and_then(|began| dead_voter(began).next()) {
             Some(node) => Err(format!("{shard} has begun a change of voters that needs {node}, which was down")),
             None => Ok(()),
         }
+    }
+
+    /// Checks the removal of one voter. openraft needs no joint configuration for that, so no change seems stuck.
+    fn check_shrinking(&self, shard: ShardId, voters: &BTreeSet<NodeId>, now: UnixMillis) -> Result<(), String> {
+        let has_shrunk = self.voters.get(&shard).is_some_and(|known| known.len() > voters.len());
+        let dead = self.down.already_at(before(now, CHANGE_LAG)).filter(|node| voters.contains(node)).count();
+        if has_shrunk && 2 * dead >= voters.len() {
+            return Err(format!("{shard} has shrunk to the voters {voters:?}, of which no majority runs"));
+        }
+        Ok(())
     }
 
     /// Checks that each shard keeps a majority without any one zone.
@@ -133,6 +146,15 @@ mod tests {
     fn a_shard_may_shrink_onto_a_node_only_in_the_moment_of_its_death() {
         assert!(after_deaths().update(&running(&[1, 3], false), second(0)).is_ok());
         assert!(after_deaths().update(&running(&[1, 3], false), second(2)).is_err());
+    }
+
+    #[test]
+    fn an_older_status_is_no_shrinking() {
+        let mut voters = after_deaths();
+        let mut ahead = running(&[1, 2, 3], false);
+        ahead[0].shards[0].last = LogIndex(5);
+        voters.update(&ahead, second(1)).unwrap();
+        assert!(voters.update(&running(&[1, 3], false), second(2)).is_ok());
     }
 
     #[test]
