@@ -147,7 +147,12 @@ impl Question {
             cluster.pools.iter().map(|pool| PoolLosses::of(&cluster, pool, rates, disk_capacity, has_second_region));
         let pools: Vec<PoolLosses> = pools.collect::<Result<_>>()?;
         let any_loss = pools[0].of_any_shard + pools.iter().map(|pool| pool.of_any_fragments).sum::<f64>();
-        notes.extend(has_second_region.then(|| second_region_note(assumes_second_region)));
+        if has_second_region {
+            notes.push(second_region_note(assumes_second_region));
+        } else {
+            let unused = inputs.given_for_second_region();
+            notes.extend(unused.map(|flag| format!("--{flag} has no effect on one region. Add --second-region")));
+        }
         notes.push(BACKUPS.to_owned());
         Ok(Estimate {
             cluster: kind,
@@ -269,6 +274,18 @@ mod tests {
         let nines = |per_year| Loss::at(per_year).nines;
         assert_eq!([1e9, 0.2, 0.09, 1.1e-12, 0.9e-12, 1e-40, 0.0].map(nines), [0, 0, 1, 11, 12, 15, 15]);
         assert_eq!([Loss::at(0.0).chance, Loss::at(1e9).chance], [1e-15, 1.0]);
+    }
+
+    #[test]
+    fn an_estimate_for_one_region_names_the_flags_that_need_two() {
+        let notes_about_the_flag = |assumes_second_region| {
+            let about = Question::about(Subject::Described(Shape { nodes: 3, disks_per_node: 2, zones: 1 }));
+            let mut question = Question { assumes_second_region, ..about };
+            question.inputs.give("replication-lag", "1h").unwrap();
+            question.answer().unwrap().notes.into_iter().filter(|note| note.contains("no effect")).collect::<Vec<_>>()
+        };
+        assert_eq!(notes_about_the_flag(false), ["--replication-lag has no effect on one region. Add --second-region"]);
+        assert!(notes_about_the_flag(true).is_empty());
     }
 
     #[test]

@@ -54,6 +54,7 @@ pub struct Input {
 
 const ASSUMPTION: &str = "assumption";
 const LEFT_OUT: &str = "left out";
+const GIVEN: &str = "your flag";
 
 pub(crate) const DISK_DATA: &str = "disk-data";
 pub(crate) const REPLICATION_LAG: &str = "replication-lag";
@@ -152,7 +153,7 @@ impl Inputs {
     pub fn give(&mut self, flag: &str, value: &str) -> Result<(), String> {
         let input = INPUTS.iter().find(|input| input.flag == flag).ok_or_else(|| format!("--{flag} is unknown"))?;
         input.parse(value)?;
-        self.replaced.insert(input.flag, InputLine { value: value.to_owned(), source: "your flag", ..line_of(input) });
+        self.replaced.insert(input.flag, InputLine { value: value.to_owned(), source: GIVEN, ..line_of(input) });
         Ok(())
     }
 
@@ -172,6 +173,11 @@ impl Inputs {
             *(input.field)(&mut rates) = input.parse(&self.line(input).value).expect("only valid values are kept");
         }
         rates
+    }
+
+    /// Returns the flags that the user has given, and that matter only with a second region.
+    pub(crate) fn given_for_second_region(&self) -> impl Iterator<Item = &'static str> {
+        OF_SECOND_REGION.into_iter().filter(|flag| self.replaced.get(flag).is_some_and(|line| line.source == GIVEN))
     }
 
     /// Lists the inputs of an estimate.
