@@ -98,10 +98,18 @@ impl Replication {
         self.sites.local().bucket(address).await
     }
 
+    /// Also returns a bucket that is being deleted. Use this before removing anything for a missing bucket: the
+    /// deletion of a bucket with objects is cancelled.
+    #[boxed]
+    pub async fn bucket_in_any_state(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {
+        self.sites.local().bucket_in_any_state(address).await
+    }
+
     /// Does the same as [`Replication::bucket`] for a bucket id.
     #[boxed]
     pub async fn bucket_by_id(&self, bucket: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
-        self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await
+        let found = self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await?;
+        Ok(found.filter(|bucket| !bucket.is_being_deleted()))
     }
 
     /// Returns whether a bucket's account is known to be disabled. This is for reports: a failed lookup gives `false`,

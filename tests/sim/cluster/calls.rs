@@ -69,13 +69,19 @@ struct State {
 pub(crate) struct Breakpoint(Arc<State>);
 
 impl CommandFilter {
+    /// Selects every command for which `is_of_kind` is true.
+    pub(crate) fn of_kind(is_of_kind: fn(&CommandBody) -> bool) -> Self {
+        Self { needle: Vec::new(), is_of_kind }
+    }
+
     /// Narrows the filter to commands for which `is_of_kind` is true.
     pub(crate) fn only(self, is_of_kind: fn(&CommandBody) -> bool) -> Self {
         Self { is_of_kind, ..self }
     }
 
     fn matches(&self, head: &[u8], call: &SubmitCall) -> bool {
-        head.windows(self.needle.len()).any(|window| window == self.needle) && (self.is_of_kind)(&call.command.body)
+        let has_needle = self.needle.is_empty() || head.windows(self.needle.len()).any(|window| window == self.needle);
+        has_needle && (self.is_of_kind)(&call.command.body)
     }
 }
 

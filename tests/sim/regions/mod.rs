@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed step fails the run, and the panic names its line")]
 
 mod clients;
+mod deletions;
 mod operator;
 mod oracle;
 mod region;

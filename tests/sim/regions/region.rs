@@ -13,7 +13,7 @@ use crate::client::S3Client;
 use crate::cluster::{Shape, SimCluster};
 
 const SERVER: Shape = Shape { data_shards: 2, upload_bytes: 64 * MIB, ..Shape::SERVER };
-const PROCESSES: Shape = Shape { metadata: 1, gateways: 1, replicators: 1, ..SERVER };
+pub(super) const PROCESSES: Shape = Shape { metadata: 1, gateways: 1, replicators: 1, ..SERVER };
 
 pub(crate) struct Region {
     pub(crate) s3: S3Client,

@@ -4,7 +4,8 @@
 //!
 //! Each bucket of a pair names the other in its [`WriterDocument`]. An index in the root shard lists the pairs of a
 //! link. An index entry is written before the bucket's document and removed after it, so the index misses no pair.
-//! A deleted bucket leaves its entry behind, until a later pairing or a move removes it.
+//! A deleted bucket leaves its entry behind, until a later pairing removes it. A bucket that is being deleted
+//! stays paired, because its deletion is cancelled if it has objects.
 //!
 //! A bucket has at most one partner in a linked region. Two partners would have no link to each other. So they could
 //! not agree, and both could take over and become writers.
@@ -28,7 +29,7 @@ use cairn_types::record::{Record, record};
 use super::calls::{HomeCall, NewPair, PairAddress};
 use super::configuration::BucketImage;
 use super::{HomeError, PeerRegion, run_all, run_each};
-use crate::limits::{PAIRS_CHECKED_PER_PAIRING, SETTLE_CALL_MAX};
+use crate::limits::{HANDOVER_LOOK_PAUSE, PAIRS_CHECKED_PER_PAIRING, SETTLE_CALL_MAX};
 use crate::pairs::rules::{RuleOptions, add_return_rule, may_pair};
 
 /// The regions that take client writes to a replicated bucket.
@@ -274,7 +275,7 @@ impl PeerRegion {
     }
 
     async fn find_pair(&self, address: &PairAddress) -> Result<Option<PairedBucket>, HomeError> {
-        let Some(bucket) = self.model.replication().bucket(&address.here).await? else { return Ok(None) };
+        let Some(bucket) = self.model.replication().bucket_in_any_state(&address.here).await? else { return Ok(None) };
         let partner = writer_of(&bucket)?.partner(&address.there).cloned();
         Ok(partner.map(|partner| PairedBucket { bucket, partner }))
     }
@@ -313,12 +314,13 @@ impl PeerRegion {
             }
         }
         if is_paired {
+            // A move may have happened after the caller built `partner`. The settling for that move may have missed
+            // this new pair, so settle it now.
+            self.settle_bucket(address).await?;
             if let Err(error) = self.forget_deleted_buckets().await {
                 tracing::debug!(%error, "the pairs of deleted buckets stay in the index until the next pairing");
             }
-            // A move may have happened after the caller built `partner`. The settling for that move may have missed
-            // this new pair, so settle it now.
-            return self.settle_bucket(address).await;
+            return Ok(());
         }
         self.remove_from_index(address).await
     }
@@ -328,7 +330,7 @@ impl PeerRegion {
         let mut entries = self.index_entries().await?;
         for _ in 0..PAIRS_CHECKED_PER_PAIRING.min(entries.len()) {
             let entry = entries.swap_remove(self.model.context().entropy.below(entries.len() as u64) as usize);
-            if self.model.replication().bucket(&address_in(&entry)?.here).await?.is_some() {
+            if self.model.replication().bucket_in_any_state(&address_in(&entry)?.here).await?.is_some() {
                 continue;
             }
             // If a new bucket of that name is paired meanwhile, its entry has another version, and stays.
@@ -349,13 +351,25 @@ impl PeerRegion {
         }
     }
 
+    /// Reads a bucket. If it is being deleted, waits until the bucket is gone or the deletion is cancelled.
+    async fn bucket_after_deletion(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, HomeError> {
+        let clock = &self.model.context().clock;
+        let deadline = self.deadline();
+        while clock.now() < deadline {
+            let found = self.model.replication().bucket_in_any_state(address).await?;
+            if found.as_ref().is_none_or(|bucket| !bucket.is_being_deleted()) {
+                return Ok(found);
+            }
+            clock.sleep(HANDOVER_LOOK_PAUSE).await;
+        }
+        Err(HomeError::Refused(format!("a deletion of bucket '{}' has not ended: try again in a minute", address.name)))
+    }
+
     async fn settle_bucket(&self, address: &PairAddress) -> Result<(), HomeError> {
         loop {
             // Read the bucket before the link's state. If another task settles the bucket from a newer state meanwhile,
             // the bucket's configuration version changes, and our outdated change is refused.
-            let Some(bucket) = self.model.replication().bucket(&address.here).await? else {
-                return self.remove_from_index(address).await;
-            };
+            let Some(bucket) = self.bucket_after_deletion(&address.here).await? else { return Ok(()) };
             let Some(partner) = writer_of(&bucket)?.partner(&address.there).cloned() else { return Ok(()) };
             let here = address.here.cluster;
             let settled = partner.settled(&self.homes().await?, here);

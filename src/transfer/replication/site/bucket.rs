@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_catalog::query::BucketFound;
-use cairn_catalog::rows::{BucketAddress, BucketRow, MigrationSwitches};
+use cairn_catalog::rows::{BucketAddress, BucketRow, BucketState, MigrationSwitches};
 use cairn_objects::BucketView;
 use cairn_types::record::{Record, record, record_enum};
 use cairn_types::{CanonicalId, ClusterId};
@@ -108,6 +108,10 @@ impl LocalBucket {
             row,
             documents,
         }
+    }
+
+    pub fn is_being_deleted(&self) -> bool {
+        self.row.state == BucketState::Deleting
     }
 
     pub fn document(&self, name: &str) -> Option<&Bytes> {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use cairn_catalog::format::SECOND_COPY_FORMAT;
 use cairn_catalog::query::FindBucket;
 use cairn_catalog::reply::Refusal;
-use cairn_catalog::rows::{BucketAddress, BucketState};
+use cairn_catalog::rows::BucketAddress;
 use cairn_metadata::{MetadataError, Route};
 use cairn_objects::Objects;
 use cairn_runtime::permits::ByteBudget;
@@ -54,6 +54,13 @@ impl LocalSite {
     }
 
     pub(crate) async fn bucket(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {
+        Ok(self.bucket_in_any_state(address).await?.filter(|bucket| !bucket.is_being_deleted()))
+    }
+
+    pub(crate) async fn bucket_in_any_state(
+        &self,
+        address: &BucketAddress,
+    ) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         if address.cluster != self.cluster || !is_well_formed(address) {
             return Ok(None);
         }
@@ -63,7 +70,6 @@ impl LocalSite {
 
     pub(crate) async fn find_bucket(&self, find: FindBucket) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         match self.objects.metadata().query(Route::ROOT, find, self.deadline()).await {
-            Ok(found) if found.row.state == BucketState::Deleting => Ok(None),
             Ok(found) => Ok(Some(Arc::new(LocalBucket::of(self.cluster, *found)))),
             Err(MetadataError::Refused(Refusal::NoSuchBucket)) => Ok(None),
             Err(error) => Err(error.into()),
