@@ -92,24 +92,24 @@ impl Replication {
         BucketAddress { cluster: self.cluster, namespace: namespace.to_owned(), name: name.as_str().to_owned() }
     }
 
-    /// Reads a bucket of this cluster from the root shard. Returns `None` if it does not exist or is being deleted.
+    /// Reads a bucket of this cluster from the root shard. A bucket that is being deleted still exists: if it has
+    /// objects, its deletion is cancelled.
     #[boxed]
     pub async fn bucket(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         self.sites.local().bucket(address).await
     }
 
-    /// Also returns a bucket that is being deleted. Use this before removing anything for a missing bucket: the
-    /// deletion of a bucket with objects is cancelled.
-    #[boxed]
-    pub async fn bucket_in_any_state(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {
-        self.sites.local().bucket_in_any_state(address).await
-    }
-
     /// Does the same as [`Replication::bucket`] for a bucket id.
     #[boxed]
     pub async fn bucket_by_id(&self, bucket: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
-        let found = self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await?;
-        Ok(found.filter(|bucket| !bucket.is_being_deleted()))
+        self.sites.local().find_bucket(FindBucket { bucket, ..FindBucket::default() }).await
+    }
+
+    /// Also returns `None` for a bucket that is being deleted, because its shards may refuse all work. Use this only
+    /// for work that looks at the bucket again later.
+    #[boxed]
+    pub async fn active_bucket(&self, bucket: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
+        Ok(self.bucket_by_id(bucket).await?.filter(|bucket| !bucket.is_being_deleted()))
     }
 
     /// Returns whether a bucket's account is known to be disabled. This is for reports: a failed lookup gives `false`,

@@ -217,7 +217,7 @@ impl PeerRegion {
                 "the pair of buckets does not belong to this link between regions".to_owned(),
             ));
         }
-        let Some(bucket) = self.model.replication().bucket(&address.here).await? else {
+        let Some(bucket) = self.bucket_after_deletion(&address.here).await? else {
             return Ok(Paired::default());
         };
         let is_accepted = may_pair(&bucket, &address.there);
@@ -275,13 +275,13 @@ impl PeerRegion {
     }
 
     async fn find_pair(&self, address: &PairAddress) -> Result<Option<PairedBucket>, HomeError> {
-        let Some(bucket) = self.model.replication().bucket_in_any_state(&address.here).await? else { return Ok(None) };
+        let Some(bucket) = self.model.replication().bucket(&address.here).await? else { return Ok(None) };
         let partner = writer_of(&bucket)?.partner(&address.there).cloned();
         Ok(partner.map(|partner| PairedBucket { bucket, partner }))
     }
 
     pub(super) async fn existing_bucket(&self, address: &BucketAddress) -> Result<Arc<LocalBucket>, HomeError> {
-        let found = self.model.replication().bucket(address).await?;
+        let found = self.bucket_after_deletion(address).await?;
         found.ok_or_else(|| HomeError::Refused(format!("there is no bucket '{}'", address.name)))
     }
 
@@ -330,7 +330,7 @@ impl PeerRegion {
         let mut entries = self.index_entries().await?;
         for _ in 0..PAIRS_CHECKED_PER_PAIRING.min(entries.len()) {
             let entry = entries.swap_remove(self.model.context().entropy.below(entries.len() as u64) as usize);
-            if self.model.replication().bucket_in_any_state(&address_in(&entry)?.here).await?.is_some() {
+            if self.model.replication().bucket(&address_in(&entry)?.here).await?.is_some() {
                 continue;
             }
             // If a new bucket of that name is paired meanwhile, its entry has another version, and stays.
@@ -356,7 +356,7 @@ impl PeerRegion {
         let clock = &self.model.context().clock;
         let deadline = self.deadline();
         while clock.now() < deadline {
-            let found = self.model.replication().bucket_in_any_state(address).await?;
+            let found = self.model.replication().bucket(address).await?;
             if found.as_ref().is_none_or(|bucket| !bucket.is_being_deleted()) {
                 return Ok(found);
             }
@@ -445,7 +445,7 @@ impl PeerRegion {
         };
         match set_bucket_document(session, change, self.deadline()).await {
             Ok(_) => Ok(true),
-            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => Ok(false),
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_) | Refusal::BucketBusy)) => Ok(false),
             Err(error) => Err(error.into()),
         }
     }

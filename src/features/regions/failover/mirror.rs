@@ -331,7 +331,8 @@ impl Mirror<'_> {
     async fn change_bucket(&self, name: &str) -> Result<(), HomeError> {
         let namespace = self.copy.image.account.as_ref().ok_or_else(invalid)?.namespace.clone();
         let address = BucketAddress { cluster: self.peer.ends().here, namespace, name: name.to_owned() };
-        match self.peer.model.replication().bucket(&address).await? {
+        // A bucket that is being deleted refuses changes. The next round finds the difference again.
+        match self.peer.model.replication().bucket(&address).await?.filter(|bucket| !bucket.is_being_deleted()) {
             Some(bucket) if bucket.row.owner == *self.id => match (self.side, self.wanted.buckets.get(name)) {
                 (Side::Copy, wanted) => self.peer.copy_configuration(&bucket, wanted).await,
                 (Side::Original, Some(wanted)) => self.peer.set_configuration(&bucket, wanted).await,

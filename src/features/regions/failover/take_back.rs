@@ -172,8 +172,7 @@ impl PeerRegion {
         let namespace = row.as_ref().map(|row| row.namespace.clone()).unwrap_or_default();
         for name in copy.buckets.keys() {
             let address = BucketAddress { cluster: self.ends().here, namespace: namespace.clone(), name: name.clone() };
-            let found = self.model.replication().bucket_in_any_state(&address).await?;
-            if let Some(bucket) = found.filter(|own| own.row.owner == *id) {
+            if let Some(bucket) = self.model.replication().bucket(&address).await?.filter(|own| own.row.owner == *id) {
                 own.image.buckets.insert(name.clone(), BucketImage::of(&bucket.row.settings, &bucket.documents));
             }
         }

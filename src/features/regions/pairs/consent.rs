@@ -174,7 +174,7 @@ async fn require_room(model: &Model, pair: Pair<'_>) -> Result<(), AdminError> {
     others.retain(|entry| now.since(entry.row.modified) > CREATION_COUNTED_MIN);
     for entry in others {
         let Ok(address) = BucketAddress::decode(entry.row.document) else { continue };
-        if model.replication().bucket_in_any_state(&address).await?.is_some() {
+        if model.replication().bucket(&address).await?.is_some() {
             continue;
         }
         let unchanged = VersionCheck::Is(entry.row.version);

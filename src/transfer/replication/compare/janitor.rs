@@ -89,7 +89,7 @@ pub async fn run_janitor(replication: &Replication) -> Result<(), SiteError> {
     }
     let mut result = abort_unneeded_uploads(replication).await;
     for id in buckets {
-        if let Some(bucket) = replication.bucket_by_id(id).await? {
+        if let Some(bucket) = replication.active_bucket(id).await? {
             let permit = client.permit_deletion(deadline(replication)).await?;
             let aborted = abort_old_uploads(replication, &permit, &bucket, ARRIVING_UPLOAD_AGE_MAX).await;
             result = forget_removals(replication, &permit, &bucket).await.and(aborted).and(result);

@@ -54,13 +54,6 @@ impl LocalSite {
     }
 
     pub(crate) async fn bucket(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, SiteError> {
-        Ok(self.bucket_in_any_state(address).await?.filter(|bucket| !bucket.is_being_deleted()))
-    }
-
-    pub(crate) async fn bucket_in_any_state(
-        &self,
-        address: &BucketAddress,
-    ) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         if address.cluster != self.cluster || !is_well_formed(address) {
             return Ok(None);
         }

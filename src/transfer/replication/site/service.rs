@@ -69,6 +69,9 @@ impl LocalSite {
             let message = format!("the bucket '{}' does not exist", call.bucket.name);
             return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));
         };
+        if bucket.is_being_deleted() {
+            return Err(SiteError::Unavailable(format!("the bucket '{}' is being deleted", call.bucket.name)));
+        }
         if call.expected_owner.is_some_and(|expected| expected != bucket.row.owner) {
             let message = format!("the bucket '{}' was deleted, and another account has its name", call.bucket.name);
             return Err(SiteError::refused(reason::DST_BUCKET_NOT_FOUND, message));

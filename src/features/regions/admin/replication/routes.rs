@@ -41,7 +41,7 @@ impl Perform for ShowReplication {
         }
         let mut list = RouteList::default();
         for id in buckets_with_readers(model).await?.into_iter().filter(|id| Some(id.0) > self.after) {
-            if let Some(bucket) = model.replication().bucket_by_id(id).await? {
+            if let Some(bucket) = model.replication().active_bucket(id).await? {
                 list.routes.extend(routes_of(model, &bucket).await?.routes);
             }
             if list.routes.len() >= LISTED_MAX as usize {

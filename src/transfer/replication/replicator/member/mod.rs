@@ -205,7 +205,7 @@ impl Member {
 
     async fn bucket(&self, id: BucketId) -> Result<Option<Arc<LocalBucket>>, SiteError> {
         let _permit = self.loads.acquire().await;
-        self.replication.bucket_by_id(id).await
+        self.replication.active_bucket(id).await
     }
 
     /// Runs one round of a job. The future is boxed, because jobs wake each other.
