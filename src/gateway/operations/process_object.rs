@@ -39,7 +39,7 @@ impl Serve for ProcessObject {
         let instruction = self.instruction(body.document())?;
         let (process, save_as) = SaveAs::split(&instruction).map_err(image_refusal)?;
         let mut put = self.into_put(save_as.bucket.clone(), save_as.key.clone());
-        let target = put.access().authorise(exchange, None).await;
+        let target = put.access().authorise(exchange, None).await.map_err(bad_name_as_bad_argument);
         let mut target = target.inspect_err(|error| log_refused_target(exchange, &put, error))?;
 
         let source = unlocked(exchange, source, None).await?;
@@ -55,6 +55,17 @@ impl Serve for ProcessObject {
         let version_id = stored?.version_id;
         Ok(source.reply(ProcessObjectOutput { bucket: save_as.bucket, key: save_as.key, size, version_id }))
     }
+}
+
+/// The target's name is a parameter of the recipe. A wide name is found invalid only when no bucket has it.
+fn bad_name_as_bad_argument(error: S3Error) -> S3Error {
+    if error.code != S3ErrorCode::InvalidBucketName {
+        return error;
+    }
+    S3Error::with_message(
+        S3ErrorCode::InvalidArgument,
+        "sys/saveas: b must be the name of a bucket in URL-safe base64.",
+    )
 }
 
 fn log_refused_target(exchange: &Exchange, put: &PutObject, error: &S3Error) {
