@@ -3,10 +3,12 @@
 use cairn_bucket_logs::WhenEmpty;
 use cairn_metadata::delete_bucket;
 use cairn_model::buckets::Freshness;
+use cairn_model::usage::bucket_usage;
 use cairn_policy::Action;
 use cairn_s3::operation::DeleteBucket;
 use cairn_s3::response::NoContent;
 use cairn_s3::{S3Error, S3ErrorCode};
+use cairn_types::BucketId;
 
 use super::Serve;
 use crate::access::{AuthorisedBucket, DecidedBeforeServing, Right, ServedIn};
@@ -38,6 +40,11 @@ impl Serve for DeleteBucket {
                 S3Error::with_message(S3ErrorCode::BucketNotEmpty, message).element("BucketName", self.bucket.as_str())
             );
         }
+        // A repeated request ends a deletion that its gateway has abandoned, in either way.
+        if !bucket.configuration().is_closing {
+            let checked = require_empty(exchange, bucket.id()).await;
+            checked.map_err(|error| error.element("BucketName", self.bucket.as_str()))?;
+        }
         // A flush would refill a bucket that logs to itself.
         if bucket.configuration().logging().is_some_and(|logging| logging.configuration.target != self.bucket) {
             let logs = exchange.gateway.bucket_logs();
@@ -55,4 +62,12 @@ impl Serve for DeleteBucket {
         deleted.map_err(|error| catalog_failed(&error).element("BucketName", self.bucket.as_str()))?;
         Ok(NoContent.into())
     }
+}
+
+/// Refuses a bucket with contents before anything changes. The deletion checks again, but until then it blocks the
+/// bucket's configuration and replication, and it ends the uploads in each shard that is empty.
+async fn require_empty(exchange: &Exchange, bucket: BucketId) -> Result<(), S3Error> {
+    let usage = bucket_usage(exchange.gateway.metadata(), bucket, exchange.deadline).await;
+    let usage = usage.map_err(|error| catalog_failed(&error))?;
+    if usage.versions + usage.markers > 0 { Err(S3ErrorCode::BucketNotEmpty.into()) } else { Ok(()) }
 }
