@@ -539,6 +539,19 @@ def test_the_other_region_cannot_undo_a_disable(own_regions):
     wait_for_object(own_regions.west.s3(), Bucket="two-way", Key="k")
 
 
+def test_disable_says_that_a_region_which_is_away_keeps_the_pair(own_regions):
+    east, west = admin_cli(own_regions.link().east), admin_cli(own_regions.west)
+    own_regions.replicate("photos", "--one-writer")
+    own_regions.cut()
+    text = east.text("replication", "disable", "photos")
+    assert "Both buckets take writes" not in text
+    assert "photos in west may still be paired" in text
+    own_regions.restore()
+    assert_refuses_writes(own_regions.west.s3())
+    west.call("replication", "disable", "photos")
+    own_regions.west.s3().put_object(**PHOTOS, Key="k", Body=b"x")
+
+
 def test_a_revocation_ends_the_failover_of_a_destination(own_regions):
     west = admin_cli(own_regions.link().west)
     own_regions.replicate("photos")

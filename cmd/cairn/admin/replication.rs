@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use anyhow::{Result, bail};
-use cairn_regions::admin::RuleOptions;
 use cairn_regions::admin::replication::{
     AcceptReplication, BackupFacts, ChangeReplication, Direction, EnableReplication, ListDirections,
     ListReplicationFailures, ListedDirection, ReplicationEnabled, ReplicationFailure, ReplicationFailureList,
     ReplicationMode, RouteAction, RouteChoice, RouteInfo, RouteList, ShowReplication, VerifyIdentities,
     VerifyReplication,
 };
+use cairn_regions::admin::{BucketReference, RuleOptions};
 use cairn_replication::compare::{ComparisonOptions, Difference, Progress, Tally};
 use cairn_replication::coverage::{
     FETCH_BACK_REMEDY, SKIPPED_REPLICAS_REMEDY, SkippedReplicas, explain_different_bodies,
@@ -128,7 +128,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             let after = client.call(&ChangeReplication { routes: routes.clone(), action: RouteAction::Disable })?;
             let is_gone = |old: &&RouteInfo| after.routes.iter().all(|kept| kept.destination != old.destination);
             let stopped: Vec<_> = before.routes.iter().filter(is_gone).collect();
-            return output.print(&after, |_| disabled_text(&routes, &stopped));
+            return output.print(&after, |after| disabled_text(&routes, &stopped, &after.still_paired));
         }
         other => unreachable!("clap knows no admin replication {other}"),
     };
@@ -221,18 +221,26 @@ fn encryption_text(ReplicationEnabled { destination, backup, .. }: &ReplicationE
     )
 }
 
-fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo]) -> String {
+fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo], still_paired: &[BucketReference]) -> String {
     if !stopped.is_empty() && stopped.iter().all(|route| route.destination.remote.is_some()) {
         let line = |RouteInfo { source, destination, .. }: &RouteInfo| {
             format!("Stopped the replication of {source}. {destination} keeps its copies, and gets no more changes.\n")
         };
         return stopped.iter().copied().map(line).collect();
     }
-    format!(
-        "Stopped the replication of {routes}. The other bucket keeps its replicas.\n\
-         Both buckets take writes now, and a failover no longer moves them.\n\
-         Run `disable` for the other bucket too if it has a rule for the way back, or if its region is away.\n"
-    )
+    let warning = |other: &BucketReference| {
+        format!(
+            "{other} may still be paired and refuse writes, because its region has not confirmed the change. Run \
+             `disable` for it there.\n"
+        )
+    };
+    let outcome = match still_paired {
+        [] => "Both buckets take writes now, and a failover no longer moves them.\n\
+               Run `disable` for the other bucket too if it has a rule for the way back, or if its region is away.\n"
+            .to_owned(),
+        others => others.iter().map(warning).collect(),
+    };
+    format!("Stopped the replication of {routes}. The other bucket keeps its replicas.\n{outcome}")
 }
 
 pub(super) fn all_routes(client: &SignedClient, bucket: Option<String>) -> Result<RouteList> {

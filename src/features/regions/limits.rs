@@ -36,7 +36,7 @@ pub const SETTLE_CALL_MAX: Duration = Duration::from_secs(10);
 /// Entries of the index of paired buckets that each pairing checks for a deleted bucket. A pairing adds only one entry,
 /// so on average at most a quarter of the index is left over from deleted buckets.
 pub(crate) const PAIRS_CHECKED_PER_PAIRING: usize = 4;
-/// Pause between two checks of the progress of a handover. The pause prolongs the time without writes.
+/// Pause between two checks of the progress of a handover or a deletion. The pause prolongs the time without writes.
 pub const HANDOVER_LOOK_PAUSE: Duration = Duration::from_millis(100);
 /// Longest wait for the other region to start or stop taking writes to its buckets after a move.
 pub const HANDOVER_OPEN_WAIT_MAX: Duration = Duration::from_secs(120);

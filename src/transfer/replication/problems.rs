@@ -163,7 +163,7 @@ impl ReplicationProblems {
     #[boxed]
     async fn gather(&self, id: RouteId, reports: &[Report], seen_for: Duration) -> Result<Option<Examined>, JobError> {
         let replication = &self.replication;
-        let Some(source) = replication.active_bucket(id.bucket).await? else { return Ok(None) };
+        let Some(source) = replication.bucket_by_id(id.bucket).await? else { return Ok(None) };
         let Some(route) = source.routes.iter().find(|route| route.reader == id.reader) else { return Ok(None) };
         if replication.is_of_disabled_account(id.bucket).await {
             return Ok(None);

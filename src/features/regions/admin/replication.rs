@@ -139,6 +139,9 @@ pub struct RouteInfo {
 pub struct RouteList {
     pub routes: Vec<RouteInfo>,
     pub next: Option<u64>,
+    /// After `disable`: the other buckets whose region has not confirmed the end of the pair. Disable them there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub still_paired: Vec<BucketReference>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]

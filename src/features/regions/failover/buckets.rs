@@ -29,7 +29,8 @@ use cairn_types::record::{Record, record};
 use super::calls::{HomeCall, NewPair, PairAddress};
 use super::configuration::BucketImage;
 use super::{HomeError, PeerRegion, run_all, run_each};
-use crate::limits::{HANDOVER_LOOK_PAUSE, PAIRS_CHECKED_PER_PAIRING, SETTLE_CALL_MAX};
+use crate::limits::{PAIRS_CHECKED_PER_PAIRING, SETTLE_CALL_MAX};
+use crate::pairs::places::bucket_after_deletion;
 use crate::pairs::rules::{RuleOptions, add_return_rule, may_pair};
 
 /// The regions that take client writes to a replicated bucket.
@@ -121,20 +122,26 @@ pub(crate) async fn pair_bucket(
 }
 
 /// Ends a pair: the bucket takes client writes again. The other bucket also takes them again, if its region can be
-/// reached.
-pub(crate) async fn unpair_bucket(model: &Model, here: &BucketAddress, there: &BucketAddress) -> Result<(), HomeError> {
+/// reached. Returns `false` if that region had to be told, and has not confirmed it.
+pub(crate) async fn unpair_bucket(
+    model: &Model,
+    here: &BucketAddress,
+    there: &BucketAddress,
+) -> Result<bool, HomeError> {
     let peer = PeerRegion::new(model, there.cluster);
-    let Some(bucket) = model.replication().bucket(here).await? else { return Ok(()) };
+    let Some(bucket) = model.replication().bucket(here).await? else { return Ok(true) };
     if writer_of(&bucket)?.partner(there).is_none() {
-        return Ok(());
+        return Ok(true);
     }
     let end = NewPair { address: PairAddress::new(there, here), ..NewPair::default() };
     let told = model.context().clock.within(SETTLE_CALL_MAX, peer.call::<Paired>(HomeCall::Pair(end))).await;
-    if !matches!(told, Ok(Ok(_))) {
+    let is_told = matches!(told, Ok(Ok(_)));
+    if !is_told {
         let bucket = here.name.as_str();
         tracing::warn!(bucket, "the other region was not told that replication has ended; disable it there as well");
     }
-    peer.set_partner(&PairAddress::new(here, there), None, AskedBy::ThisRegion).await
+    peer.set_partner(&PairAddress::new(here, there), None, AskedBy::ThisRegion).await?;
+    Ok(is_told)
 }
 
 impl PairAddress {
@@ -217,7 +224,7 @@ impl PeerRegion {
                 "the pair of buckets does not belong to this link between regions".to_owned(),
             ));
         }
-        let Some(bucket) = self.bucket_after_deletion(&address.here).await? else {
+        let Some(bucket) = bucket_after_deletion(&self.model, &address.here).await? else {
             return Ok(Paired::default());
         };
         let is_accepted = may_pair(&bucket, &address.there);
@@ -281,7 +288,7 @@ impl PeerRegion {
     }
 
     pub(super) async fn existing_bucket(&self, address: &BucketAddress) -> Result<Arc<LocalBucket>, HomeError> {
-        let found = self.bucket_after_deletion(address).await?;
+        let found = bucket_after_deletion(&self.model, address).await?;
         found.ok_or_else(|| HomeError::Refused(format!("there is no bucket '{}'", address.name)))
     }
 
@@ -351,25 +358,11 @@ impl PeerRegion {
         }
     }
 
-    /// Reads a bucket. If it is being deleted, waits until the bucket is gone or the deletion is cancelled.
-    async fn bucket_after_deletion(&self, address: &BucketAddress) -> Result<Option<Arc<LocalBucket>>, HomeError> {
-        let clock = &self.model.context().clock;
-        let deadline = self.deadline();
-        while clock.now() < deadline {
-            let found = self.model.replication().bucket(address).await?;
-            if found.as_ref().is_none_or(|bucket| !bucket.is_being_deleted()) {
-                return Ok(found);
-            }
-            clock.sleep(HANDOVER_LOOK_PAUSE).await;
-        }
-        Err(HomeError::Refused(format!("a deletion of bucket '{}' has not ended: try again in a minute", address.name)))
-    }
-
     async fn settle_bucket(&self, address: &PairAddress) -> Result<(), HomeError> {
         loop {
             // Read the bucket before the link's state. If another task settles the bucket from a newer state meanwhile,
             // the bucket's configuration version changes, and our outdated change is refused.
-            let Some(bucket) = self.bucket_after_deletion(&address.here).await? else { return Ok(()) };
+            let Some(bucket) = bucket_after_deletion(&self.model, &address.here).await? else { return Ok(()) };
             let Some(partner) = writer_of(&bucket)?.partner(&address.there).cloned() else { return Ok(()) };
             let here = address.here.cluster;
             let settled = partner.settled(&self.homes().await?, here);

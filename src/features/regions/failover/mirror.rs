@@ -29,6 +29,7 @@ use cairn_types::CanonicalId;
 
 use super::image::{Image, Side, StoredAccount};
 use super::{HomeError, PeerRegion, run_each};
+use crate::pairs::places::bucket_after_deletion;
 
 /// A part of an account that differs. The variants are in the order in which the copy is changed: revocations come
 /// first. A new policy is written before the rows of the users are changed. An old policy is removed afterwards.
@@ -331,8 +332,13 @@ impl Mirror<'_> {
     async fn change_bucket(&self, name: &str) -> Result<(), HomeError> {
         let namespace = self.copy.image.account.as_ref().ok_or_else(invalid)?.namespace.clone();
         let address = BucketAddress { cluster: self.peer.ends().here, namespace, name: name.to_owned() };
-        // A bucket that is being deleted refuses changes. The next round finds the difference again.
-        match self.peer.model.replication().bucket(&address).await?.filter(|bucket| !bucket.is_being_deleted()) {
+        // A bucket that is being deleted refuses changes. A copy has a next round, which finds the difference again.
+        let model = &self.peer.model;
+        let found = match self.side {
+            Side::Copy => model.replication().bucket(&address).await?.filter(|bucket| !bucket.is_being_deleted()),
+            Side::Original => bucket_after_deletion(model, &address).await?,
+        };
+        match found {
             Some(bucket) if bucket.row.owner == *self.id => match (self.side, self.wanted.buckets.get(name)) {
                 (Side::Copy, wanted) => self.peer.copy_configuration(&bucket, wanted).await,
                 (Side::Original, Some(wanted)) => self.peer.set_configuration(&bucket, wanted).await,

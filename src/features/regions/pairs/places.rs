@@ -11,13 +11,13 @@ use cairn_model::Model;
 use cairn_model::admin::{AdminError, Entity};
 use cairn_model::limits::CATALOG_WAIT_MAX;
 use cairn_replication::remote;
-use cairn_replication::site::LocalBucket;
+use cairn_replication::site::{LocalBucket, SiteError};
 use cairn_runtime::Instant;
 use cairn_s3::address::Namespace;
 use cairn_types::{BucketName, ClusterId};
 use serde::{Deserialize, Serialize};
 
-use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
+use crate::limits::{BUCKET_CHANGE_ATTEMPTS_MAX, HANDOVER_LOOK_PAUSE};
 
 /// The two buckets that a task is about.
 #[derive(Clone, Copy)]
@@ -87,6 +87,30 @@ pub(crate) async fn existing_bucket(model: &Model, address: &BucketAddress) -> R
     found.ok_or_else(|| AdminError::NotFound(Entity::Bucket(bucket_text(address))))
 }
 
+/// Reads a bucket. If it is being deleted, waits until the bucket is gone or the deletion is cancelled.
+pub(crate) async fn bucket_after_deletion(
+    model: &Model,
+    address: &BucketAddress,
+) -> Result<Option<Arc<LocalBucket>>, SiteError> {
+    let clock = &model.context().clock;
+    let deadline = deadline(model);
+    while clock.now() < deadline {
+        let found = model.replication().bucket(address).await?;
+        if found.as_ref().is_none_or(|bucket| !bucket.is_being_deleted()) {
+            return Ok(found);
+        }
+        clock.sleep(HANDOVER_LOOK_PAUSE).await;
+    }
+    let name = &address.name;
+    Err(SiteError::Unavailable(format!("a deletion of bucket '{name}' has not ended: try again in a minute")))
+}
+
+/// Reads a bucket for a change. A bucket that is being deleted refuses changes, so this waits for the outcome.
+pub(crate) async fn changeable_bucket(model: &Model, address: &BucketAddress) -> Result<Arc<LocalBucket>, AdminError> {
+    let found = bucket_after_deletion(model, address).await?;
+    found.ok_or_else(|| AdminError::NotFound(Entity::Bucket(bucket_text(address))))
+}
+
 /// Looks up a bucket of this cluster.
 pub(crate) async fn named_bucket(model: &Model, text: &str) -> Result<Arc<LocalBucket>, AdminError> {
     existing_bucket(model, &parse_address(model.replication().cluster, text)?).await
@@ -124,11 +148,11 @@ pub(crate) async fn change_bucket(
     plan: impl Fn(&LocalBucket) -> Result<Option<SetBucketDocument>, AdminError> + Send + Sync,
 ) -> Result<(), AdminError> {
     for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
-        let bucket = existing_bucket(model, address).await?;
+        let bucket = changeable_bucket(model, address).await?;
         let Some(change) = plan(&bucket)? else { return Ok(()) };
         let change = SetBucketDocument { bucket: bucket.view.id, expected: bucket.view.config_version, ..change };
         match set_bucket_document(model.objects().session(), change, deadline(model)).await {
-            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => {}
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_) | Refusal::BucketBusy)) => {}
             result => return result.map(drop).map_err(AdminError::Catalog),
         }
     }

@@ -16,7 +16,7 @@ use cairn_types::CanonicalId;
 use serde::{Deserialize, Serialize};
 
 use super::consent::has_consent;
-use super::places::{BucketReference, Pair, bucket_text, change_bucket, deadline, existing_bucket};
+use super::places::{BucketReference, Pair, bucket_text, change_bucket, changeable_bucket, deadline, existing_bucket};
 use crate::limits::BUCKET_CHANGE_ATTEMPTS_MAX;
 
 /// The options of a new replication rule.
@@ -78,7 +78,7 @@ pub(crate) async fn add_rule_with_consent(
     options: &RuleOptions,
 ) -> Result<bool, AdminError> {
     for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
-        let bucket = existing_bucket(model, pair.here).await?;
+        let bucket = changeable_bucket(model, pair.here).await?;
         if !may_get_rule(model, &bucket, pair.there).await? {
             return Ok(false);
         }
@@ -91,7 +91,7 @@ pub(crate) async fn add_rule_with_consent(
         let (id, config_version) = (bucket.view.id, bucket.view.config_version);
         let checked = BaseConfiguration { id, config_version, documents: &bucket.documents };
         match rules::store(model.objects().session(), checked, new, deadline(model)).await {
-            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_))) => {}
+            Err(MetadataError::Refused(Refusal::ConfigurationChanged(_) | Refusal::BucketBusy)) => {}
             result => return result.map(|()| true).map_err(AdminError::Catalog),
         }
     }
@@ -136,11 +136,17 @@ pub(crate) async fn change_rules(
     bucket: &LocalBucket,
     edit: impl Fn(&mut Rules) -> Result<(), S3Error> + Send + Sync,
 ) -> Result<(), AdminError> {
-    match rules::change(model.objects().session(), bucket.view.id, deadline(model), edit).await {
-        Ok(()) => Ok(()),
-        Err(RulesError::Metadata(error)) => Err(AdminError::Catalog(error)),
-        Err(other) => Err(AdminError::Refused(other.to_string())),
+    for _ in 0..BUCKET_CHANGE_ATTEMPTS_MAX {
+        match rules::change(model.objects().session(), bucket.view.id, deadline(model), &edit).await {
+            Ok(()) => return Ok(()),
+            Err(RulesError::Metadata(MetadataError::Refused(Refusal::BucketBusy))) => {
+                changeable_bucket(model, &bucket.address).await?;
+            }
+            Err(RulesError::Metadata(error)) => return Err(AdminError::Catalog(error)),
+            Err(other) => return Err(AdminError::Refused(other.to_string())),
+        }
     }
+    Err(AdminError::Changed(Entity::Bucket(bucket_text(&bucket.address))))
 }
 
 pub(crate) async fn turn_versioning_on(model: &Model, address: &BucketAddress) -> Result<(), AdminError> {

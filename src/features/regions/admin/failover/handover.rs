@@ -22,7 +22,7 @@ use crate::admin::replication::coverage::{lacks_return_rule, owner_problem};
 use crate::failover::{HomeError, PairedBucket};
 use crate::limits::HANDOVER_LOOK_PAUSE;
 use crate::pairs::consent::agree_to_standby;
-use crate::pairs::places::deadline;
+use crate::pairs::places::{changeable_bucket, deadline};
 
 /// Gives this region's carried accounts and paired buckets to a linked region, without losing a write.
 #[derive(Serialize, Deserialize)]
@@ -120,6 +120,8 @@ impl Failover<'_> {
         self.peer.settle_buckets().await?;
         let holdings = self.holdings(self.here()).await?;
         for pair in &holdings.pairs {
+            // The freeze would wait for a deletion too, while the other buckets take no writes.
+            changeable_bucket(&self.by.model, &pair.bucket.address).await.map_err(unchanged)?;
             self.drainable_status(pair).await.map_err(unchanged)?;
         }
         self.require_usable(&holdings).await.map_err(unchanged)?;

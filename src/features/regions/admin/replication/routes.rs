@@ -41,7 +41,7 @@ impl Perform for ShowReplication {
         }
         let mut list = RouteList::default();
         for id in buckets_with_readers(model).await?.into_iter().filter(|id| Some(id.0) > self.after) {
-            if let Some(bucket) = model.replication().active_bucket(id).await? {
+            if let Some(bucket) = model.replication().bucket_by_id(id).await? {
                 list.routes.extend(routes_of(model, &bucket).await?.routes);
             }
             if list.routes.len() >= LISTED_MAX as usize {
@@ -82,7 +82,7 @@ async fn routes_of(model: &Model, bucket: &LocalBucket) -> Result<RouteList, Adm
         let destination = BucketReference::of(model, &route.destination).await?;
         routes.push(RouteInfo { source: source.clone(), destination, options, status });
     }
-    Ok(RouteList { routes, next: None })
+    Ok(RouteList { routes, ..RouteList::default() })
 }
 
 impl Perform for ChangeReplication {
@@ -102,10 +102,11 @@ impl Perform for ChangeReplication {
         if chosen.is_empty() {
             return Err(self.routes.not_found());
         }
+        let mut still_paired = Vec::new();
         for destination in &chosen {
-            act(model, &bucket, destination, self.action).await?;
+            act(model, &bucket, destination, self.action, &mut still_paired).await?;
         }
-        routes_of(model, &*existing_bucket(model, &bucket.address).await?).await
+        Ok(RouteList { still_paired, ..routes_of(model, &*existing_bucket(model, &bucket.address).await?).await? })
     }
 }
 
@@ -114,6 +115,7 @@ async fn act(
     bucket: &LocalBucket,
     destination: &BucketAddress,
     action: RouteAction,
+    still_paired: &mut Vec<BucketReference>,
 ) -> Result<(), AdminError> {
     let edit = |rules: &mut Rules| {
         match action {
@@ -137,10 +139,14 @@ async fn act(
             // First withdraw the destination's permission to ask for rules, and end the pairing of the two buckets for
             // failover. Remove the rule last: without the rule, an interrupted command could not be repeated.
             withdraw_consent(model, Pair { here: &bucket.address, there: destination }).await?;
-            failover::unpair_bucket(model, &bucket.address, destination).await?;
+            let is_told = failover::unpair_bucket(model, &bucket.address, destination).await?;
             change_rules(model, bucket, edit).await?;
             // Unpair a second time: until the rule was removed, the other region could have paired the buckets again.
-            Ok(failover::unpair_bucket(model, &bucket.address, destination).await?)
+            let is_told_again = failover::unpair_bucket(model, &bucket.address, destination).await?;
+            if !(is_told && is_told_again) {
+                still_paired.push(BucketReference::of(model, destination).await?);
+            }
+            Ok(())
         }
         RouteAction::Resync => {
             let Some(route) = bucket.route_to(destination) else { return Ok(()) };
