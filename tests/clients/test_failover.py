@@ -542,14 +542,29 @@ def test_the_other_region_cannot_undo_a_disable(own_regions):
 def test_disable_says_that_a_region_which_is_away_keeps_the_pair(own_regions):
     east, west = admin_cli(own_regions.link().east), admin_cli(own_regions.west)
     own_regions.replicate("photos", "--one-writer")
+    own_regions.replicate("one-way")
     own_regions.cut()
-    text = east.text("replication", "disable", "photos")
-    assert "Both buckets take writes" not in text
-    assert "photos in west may still be paired" in text
+    for bucket in ("photos", "one-way"):
+        text = east.text("replication", "disable", bucket)
+        assert "Both buckets take writes" not in text
+        assert f"{bucket} in west may still be paired" in text
+        assert "`disable`" in text and "`accept --revoke`" in text
     own_regions.restore()
     assert_refuses_writes(own_regions.west.s3())
+    assert len(west.call("region", "homes", "east")["buckets"]) == 2
     west.call("replication", "disable", "photos")
+    west.call("replication", "accept", "one-way", "--from", "east", "--revoke")
+    assert west.call("region", "homes", "east")["buckets"] == []
     own_regions.west.s3().put_object(**PHOTOS, Key="k", Body=b"x")
+
+
+def test_disable_sends_nobody_to_a_removed_region(own_regions):
+    west = admin_cli(own_regions.link().west)
+    own_regions.replicate("photos", "--one-writer")
+    own_regions.cut()
+    west.call("region", "takeover", "east")
+    west.call("region", "remove", "east")
+    assert "still be paired" not in west.text("replication", "disable", "photos")
 
 
 def test_a_revocation_ends_the_failover_of_a_destination(own_regions):

@@ -230,8 +230,8 @@ fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo], still_paired: &[B
     }
     let warning = |other: &BucketReference| {
         format!(
-            "{other} may still be paired and refuse writes, because its region has not confirmed the change. Run \
-             `disable` for it there.\n"
+            "{other} may still be paired and refuse writes, because its region has not confirmed the change.\n\
+             Run `disable` for it there. If it has no rule, run `accept --revoke` for it instead.\n"
         )
     };
     let outcome = match still_paired {
