@@ -6,6 +6,7 @@ import inspect
 import os
 import random
 import shutil
+import signal
 import subprocess
 import tempfile
 import tomllib
@@ -69,6 +70,9 @@ def pytest_configure(config):
     config.pluginmanager.register(Distribution())
     config.stash[SEED] = seed_of(config)
     config.stash[DEPLOYMENTS] = []
+    # A script's background job ignores SIGINT, and its children inherit that. Then no test could press Ctrl-C.
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def seed_of(config):
