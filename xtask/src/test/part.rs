@@ -113,7 +113,7 @@ impl Part {
 
     /// Returns whether the part has tests that run the previous release beside this build.
     pub(super) fn runs_the_previous_release(self) -> bool {
-        self == Self::Faults
+        matches!(self, Self::Faults | Self::Migration)
     }
 
     /// Returns whether the part packs the tested binary into images and packages. These have our own RocksDB.
