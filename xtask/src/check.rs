@@ -135,7 +135,7 @@ fn clippy(places: &Places) -> Result<()> {
 /// Builds the documentation of all crates. Only `make test-all` does so.
 pub(crate) fn documentation(places: &Places) -> Result<()> {
     let mut doc = compiler(places)?;
-    doc.args(["doc", "--locked", "--workspace", "--no-deps", "--document-private-items", "--quiet"]);
+    doc.args(["doc", "--locked", "--keep-going", "--workspace", "--no-deps", "--document-private-items", "--quiet"]);
     run(doc.env("RUSTDOC", places.checkout.join("xtask/rustdoc-wrapper")).env("RUSTDOCFLAGS", "--deny warnings"))
 }
 

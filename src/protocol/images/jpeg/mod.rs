@@ -41,7 +41,7 @@ impl Subsampling {
     }
 }
 
-/// Returns the memory that [`write`] needs for a picture of noise, with the picture and the result.
+/// Returns the memory that [`write()`] needs for a picture of noise, with the picture and the result.
 pub(crate) fn writing_bytes(size: Size, subsampling: Subsampling) -> u64 {
     let samples = 64 * subsampling.units(size).pixels() * u64::from(subsampling.across * subsampling.down + 2);
     // The coefficients are held first with the picture, and then with the file.
