@@ -102,7 +102,9 @@ def test_a_polled_server_leaves_its_disk_alone_for_ten_minutes_and_then_serves_a
     sizes = [100, 100_000, 3 * MIB]
     expected = put_all(server, bucket, [(f"before/{size}", size) for size in sizes])
     # Each job reports its first pass, which would otherwise come up to ten minutes after the start. `job run`
-    # leaves out unused jobs, but with replication all those have their first pass within a minute.
+    # leaves out unused jobs. With replication and a key that rotates, all those have their first pass within a minute.
+    server.admin.command("kms", "create", "monthly")
+    server.admin.command("kms", "set-rotation", "monthly", "--days", "30")
     for job in server.admin.show("job", "list")["jobs"]:
         server.admin.show("job", "run", job["name"], "--wait")
 
