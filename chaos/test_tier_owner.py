@@ -189,7 +189,7 @@ def test_kills_another_bucket_and_a_tier_that_is_added_again_raise_no_alarm(own_
     assert not is_contested(server)
 
 
-@pytest.mark.skipif(not MINIO.exists(), reason="needs MinIO, which install.py gets for the part `migration`")
+@pytest.mark.skipif(not MINIO.exists(), reason="needs MinIO, which install.py gets for the part `faults`")
 @pytest.mark.parametrize("versioning", ["Enabled", "Suspended"])
 def test_the_record_leaves_no_versions_in_a_versioned_bucket(own_server, tmp_path, versioning):
     with closing(Minio(tmp_path)) as minio:

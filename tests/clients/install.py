@@ -216,7 +216,7 @@ def main(parts):
     if "brokers" in parts:
         failed += built(KAFKA_DIRECTORY, HERE / "kafka_broker", fetch_jars)
     failed += install_seaweedfs() if {"faults", "migration"} & set(parts) else []
-    failed += install_minio() if {"migration", "console", "bench"} & set(parts) else []
+    failed += install_minio() if {"faults", "migration", "console", "bench"} & set(parts) else []
     failed += install_rclone() if {"migration", "bench", "oss", "containers"} & set(parts) else []
     failed += install_mc() if "migration" in parts else []
     if "migration" in parts:
