@@ -46,8 +46,11 @@ def begin(s3, bucket, key, **options):
 
 def upload_in_parts(s3, bucket, **options):
     upload = begin(s3, bucket, "source", **options)
-    parts = enumerate(PARTS, 1)
-    complete(s3, upload, [s3.upload_part(**upload, PartNumber=number, Body=part) for number, part in parts])
+    results = [
+        s3.upload_part(**upload, PartNumber=number, Body=part, ChecksumAlgorithm="CRC32")
+        for number, part in enumerate(PARTS, 1)
+    ]
+    complete(s3, upload, results)
 
 
 @pytest.mark.parametrize("kind", WRITE)

@@ -26,6 +26,10 @@ TOO_NEW = [
     "test_complete_checks_the_object_size_in_the_request",
     "test_a_condition_sees_a_delete_marker_as_a_missing_key",
     "test_conditions_guard_writes_and_reads",
+    "test_a_copy_has_the_digests_of_its_bytes_whatever_the_encryption_of_its_source",
+    "test_a_copy_under_a_kms_key_hides_the_md5_of_its_source",
+    "test_a_copy_of_a_multipart_object_has_the_digests_of_all_its_bytes",
+    "test_a_copy_of_an_object_that_has_grown_has_the_digests_of_all_its_bytes",
 ]
 
 pytestmark = pytest.mark.client("boto3-1.34")
