@@ -333,6 +333,14 @@ def test_an_unclosed_quote_in_an_attribute_is_text(sh, boto):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("flag", ["--attr Content-Language=", "--custom-header Content-Language:"])
+def test_a_header_may_have_letters_beyond_ascii(sh, boto, flag):
+    sh(f"mc mb --ignore-existing s/letters; mc cp {flag}français tree/empty s/letters")
+    assert boto.head_object(Bucket="letters", Key="empty")["ContentLanguage"].encode("latin-1").decode() == "français"
+    boto.delete_object(Bucket="letters", Key="empty")
+
+
+@pytest.mark.slow
 def test_json_keeps_the_fields_of_release_0_2_0(sh):
     def said(command):
         return [json.loads(line) for line in sh(f"mc --json {command}").splitlines()]

@@ -54,6 +54,14 @@ def test_a_webhook_gets_its_login_a_signature_and_a_client_certificate(server, t
     assert PASSWORD not in server.daemon.log_path.read_text() + json.dumps(target(server, "list"))
 
 
+def test_the_token_of_a_webhook_may_have_letters_beyond_ascii(server, tmp_path):
+    (secret := tmp_path / "secret").write_text("été€")
+    with guarded_webhook(certificates := Certificates(tmp_path)) as (address, requests):
+        tls = ["--authority", certificates.authority, *certificates.client_flags]
+        assert probe(server, "--webhook", f"https://{address}", *tls, "--secret-file", secret) == ""
+    assert requests[0][1]["Authorization"].encode("latin-1").decode() == "Bearer été€"
+
+
 @pytest.mark.parametrize(("kind", "refusal"), [("redis", "WRONGPASS"), ("nats", "Authorization Violation")])
 def test_a_broker_needs_a_trusted_certificate_and_the_right_password(server, kind, refusal, request):
     check_tls_and_login(server, request.getfixturevalue(kind), refusal)

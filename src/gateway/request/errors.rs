@@ -99,7 +99,7 @@ impl From<ThroughError> for CallFailure {
                 "The origin of the mirror rule fails, or the setting outbound-allow forbids it.",
             ),
             ThroughError::MirrorRedirects(location) => {
-                return Self::Final(match location.parse() {
+                return Self::Final(match http::HeaderValue::from_bytes(location.as_bytes()) {
                     Ok(location) => S3Error::new(S3ErrorCode::Found).header(http::header::LOCATION, location),
                     Err(_) => S3ErrorCode::MirrorFailed.into(),
                 });

@@ -66,7 +66,8 @@ impl WebRequest {
         if let Some(login) = self.url.login() {
             request = request.header("authorization", format!("Basic {}", STANDARD.encode(login)));
         }
-        let request = self.headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+        let request =
+            self.headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let mut request =
             request.body(RequestBody::empty()).map_err(|error| SourceError::Refused(error.to_string()))?;
         request.headers_mut().extend(self.overrides.clone());

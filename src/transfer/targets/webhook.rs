@@ -102,7 +102,7 @@ fn headers(settings: &Settings) -> Result<HeaderMap, String> {
         ("", token) => format!("Bearer {token}"),
         (user, password) => format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))),
     };
-    let mut login = HeaderValue::try_from(login).map_err(|_| "the token has a control character")?;
+    let mut login = HeaderValue::from_bytes(login.as_bytes()).map_err(|_| "the token has a control character")?;
     login.set_sensitive(true);
     headers.insert(AUTHORIZATION, login);
     Ok(headers)

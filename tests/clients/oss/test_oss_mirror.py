@@ -323,6 +323,14 @@ def test_a_rule_chooses_keys_query_and_headers_and_passes_no_signature(server, s
     assert arrived == [{"x-a": "a", "user-agent": "u"}, {"x-b": "b", "user-agent": "cairn"}]
 
 
+def test_a_rule_may_set_a_header_with_letters_beyond_ascii(site, origin):
+    origin.put("a")
+    headers = oss2.models.RedirectMirrorHeaders(set_list=[oss2.models.MirrorHeadersSet("X-A", "été")])
+    mirror(site.oss, origin.url, mirror_headers=headers)
+    read(site, "a")
+    assert origin.requests[0][1]["x-a"].encode("latin-1").decode() == "été"
+
+
 def test_rights_encryption_and_quota_hold_for_copies(server, site, origin):
     origin.put("a")
     mirror(site.oss, origin.url)

@@ -150,7 +150,7 @@ impl<'a> Reading<'a> {
 
     /// Adds the headers that Swift's refusal of a condition or a range has.
     async fn explain(self, session: &Session<'_>, error: S3Error) -> S3Error {
-        let value = |text: String| HeaderValue::try_from(text).ok();
+        let value = |text: String| HeaderValue::from_bytes(text.as_bytes()).ok();
         match error.code {
             S3ErrorCode::NotModified => {
                 let sent = error.headers().iter().find(|(name, _)| name == ETAG);

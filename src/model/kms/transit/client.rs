@@ -218,7 +218,8 @@ impl TransitClient {
     }
 
     fn header_of(&self, token: &str) -> Result<HeaderValue, TransitError> {
-        let mut header = HeaderValue::from_str(token).map_err(|_| self.unavailable("the token is not printable"))?;
+        let mut header =
+            HeaderValue::from_bytes(token.as_bytes()).map_err(|_| self.unavailable("the token is not printable"))?;
         header.set_sensitive(true);
         Ok(header)
     }
@@ -237,7 +238,7 @@ impl TransitClient {
             request = request.header("x-vault-token", token);
         }
         if !self.row.namespace.is_empty() {
-            request = request.header("x-vault-namespace", &self.row.namespace);
+            request = request.header("x-vault-namespace", self.row.namespace.as_bytes());
         }
         let body = RequestBody::Whole(body.map(Value::to_string).unwrap_or_default().into());
         let request = request.body(body).map_err(|error| self.unavailable(error))?;

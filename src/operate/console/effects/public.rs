@@ -24,7 +24,7 @@ const SETTINGS: [(&str, Action); 4] = [
 pub(crate) async fn try_anonymously(call: Called) -> Answer {
     let session = Session::by_proof(&call).await?;
     let mut target = Target::parse(call.query())?;
-    let referer = target.take("referer").map(HeaderValue::try_from).transpose();
+    let referer = target.take("referer").map(|text| HeaderValue::from_bytes(text.as_bytes())).transpose();
     let referer = referer.map_err(|_| Failure::invalid("An address is one line of text."))?;
     let prefix = target.take("prefix").unwrap_or_default();
     target.bucket = full_name(&require_some_setting(&call, &session, &target.bucket).await?);

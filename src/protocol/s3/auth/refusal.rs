@@ -35,7 +35,7 @@ impl Place {
     pub(super) fn wrong_region(self, signed: &str, ours: &str) -> S3Error {
         let error = self.malformed(&format!("the region '{signed}' is wrong; expecting '{ours}'"));
         let error = error.element("Region", ours);
-        match HeaderValue::from_str(ours) {
+        match HeaderValue::from_bytes(ours.as_bytes()) {
             Ok(value) => error.header(HeaderName::from_static("x-amz-bucket-region"), value),
             Err(_) => error,
         }

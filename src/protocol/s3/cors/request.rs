@@ -106,7 +106,7 @@ impl CorsHeaders {
     /// Adds the headers to a response.
     pub fn write(&self, out: &mut HeaderMap) {
         let mut put = |name: HeaderName, text: &str| {
-            if let Ok(value) = HeaderValue::from_str(text) {
+            if let Ok(value) = HeaderValue::from_bytes(text.as_bytes()) {
                 out.insert(name, value);
             }
         };

@@ -64,7 +64,7 @@ impl SuccessAction {
         };
         let headers = [(LOCATION, location), (HeaderName::from_static("etag"), posted.etag.quoted())];
         for (name, text) in headers {
-            if let Ok(value) = HeaderValue::try_from(text) {
+            if let Ok(value) = HeaderValue::from_bytes(text.as_bytes()) {
                 response.head.headers.insert(name, value);
             }
         }

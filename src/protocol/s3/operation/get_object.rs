@@ -378,7 +378,7 @@ fn validators(object: &ObjectFacts) -> Vec<(http::HeaderName, HeaderValue)> {
     let date = format_http_date(object.last_modified);
     [(ETAG, object.etag.quoted()), (LAST_MODIFIED, date)]
         .into_iter()
-        .filter_map(|(name, text)| Some((name, HeaderValue::try_from(text).ok()?)))
+        .filter_map(|(name, text)| Some((name, HeaderValue::from_bytes(text.as_bytes()).ok()?)))
         .collect()
 }
 

@@ -72,7 +72,7 @@ impl ResponseHead {
 
     /// Sets a header. Does nothing if `text` is not a valid header value, for example if it contains a line break.
     pub(crate) fn text(&mut self, name: &'static str, text: &str) -> &mut Self {
-        if let Ok(value) = HeaderValue::from_str(text) {
+        if let Ok(value) = HeaderValue::from_bytes(text.as_bytes()) {
             self.headers.insert(HeaderName::from_static(name), value);
         }
         self

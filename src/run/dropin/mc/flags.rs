@@ -51,7 +51,7 @@ fn resolution(text: &str) -> Result<Resolution> {
 
 fn header(text: &str) -> Result<(HeaderName, HeaderValue)> {
     let (name, value) = text.split_once(':').context("write NAME:VALUE")?;
-    Ok((name.trim().parse()?, value.trim().parse()?))
+    Ok((name.trim().parse()?, HeaderValue::from_bytes(value.trim().as_bytes())?))
 }
 
 /// Parses a size as the real `mc` does: `1k` and `1kB` are 1,000 bytes, and `1.5KiB` is 1,536 bytes.

@@ -75,7 +75,7 @@ impl WriteFlags {
             }
             Some(Encryption::Kms(key)) => {
                 headers.insert("x-amz-server-side-encryption", HeaderValue::from_static("aws:kms"));
-                headers.insert("x-amz-server-side-encryption-aws-kms-key-id", key.parse()?);
+                headers.insert("x-amz-server-side-encryption-aws-kms-key-id", HeaderValue::from_bytes(key.as_bytes())?);
             }
             None => {}
         }
@@ -112,7 +112,7 @@ fn attributes(text: &str) -> Result<HeaderMap> {
         let (name, value) = pair.split_once('=').context("write NAME=VALUE;NAME=VALUE")?;
         let name = name.trim().to_lowercase();
         let name = if is_kept(&name) || name.starts_with("x-amz-") { name } else { format!("x-amz-meta-{name}") };
-        Ok((HeaderName::try_from(name)?, value.parse()?))
+        Ok((HeaderName::try_from(name)?, HeaderValue::from_bytes(value.as_bytes())?))
     };
     // If a quote is not closed, as in `author=O'Neil`, then all quotes are text.
     let pairs = split_outside_quotes(text, |letter| letter == ';');

@@ -243,6 +243,7 @@ fn signed_list(headers: &HeaderMap) -> String {
     names.join(";")
 }
 
+/// Accepts UTF-8, as in the access key `été`. `HeaderValue::from_str` takes only ASCII.
 fn header_value(text: &str) -> Result<HeaderValue, S3Error> {
-    HeaderValue::from_str(text).map_err(|_| S3Error::new(S3ErrorCode::InvalidArgument))
+    HeaderValue::from_bytes(text.as_bytes()).map_err(|_| S3Error::new(S3ErrorCode::InvalidArgument))
 }

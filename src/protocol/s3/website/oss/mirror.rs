@@ -118,7 +118,7 @@ impl Mirror {
 impl HeaderRules {
     fn read(rules: &Element) -> Result<Self, S3Error> {
         let read_set = |set: &Element| {
-            let value = HeaderValue::try_from(set.nonempty("Value").unwrap_or_default());
+            let value = HeaderValue::from_bytes(set.nonempty("Value").unwrap_or_default().as_bytes());
             let value = value.map_err(|_| invalid("The Value of a header must be one line of text."))?;
             Ok((sendable_name(set.nonempty("Key").unwrap_or_default())?, value))
         };
