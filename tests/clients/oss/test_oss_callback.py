@@ -109,6 +109,13 @@ def test_the_receiver_gets_a_signed_call_and_the_uploader_its_answer(server, pho
     assert openssl_accepts(server, call, tmp_path) and not openssl_accepts(server, call, tmp_path, b"&")
 
 
+def test_a_host_beyond_ascii_arrives_as_utf_8(server, photos, receiver):
+    status, _, _ = by_put(server, photos, "k", b"x", callback(receiver.host, callbackHost="bücher.test"), {})
+    assert status == 200
+    [call] = receiver.calls
+    assert call.headers["Host"].encode("latin-1") == "bücher.test".encode()
+
+
 def test_a_json_body_has_escaped_values(server, photos, receiver):
     key, md5 = 'a"b\\c', base64.b64encode(hashlib.md5(b"text").digest()).decode()
     body = r'{"bare":${object},"quoted":"\"${object}","size":${size},"md5":${contentMd5},"none":${x:none}}'

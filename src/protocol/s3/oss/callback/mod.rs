@@ -86,7 +86,7 @@ impl Callback {
         if urls.len() > CALLBACK_URLS_MAX {
             return Err(invalid(format!("callbackUrl may have at most {CALLBACK_URLS_MAX} URLs.")));
         }
-        let host = text("callbackHost").map(HeaderValue::from_str).transpose();
+        let host = text("callbackHost").map(|host| HeaderValue::from_bytes(host.as_bytes())).transpose();
         let host = host.map_err(|_| invalid("callbackHost is not a host name."))?;
         let template = Template::new(required("callbackBody")?, BodyType::parse(text("callbackBodyType"))?, variables)?;
         Ok(Box::new(Self { urls, host, template }))
