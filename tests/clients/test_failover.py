@@ -9,6 +9,7 @@ docs/operate/failover.md.
 
 import itertools
 import json
+import re
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -539,32 +540,48 @@ def test_the_other_region_cannot_undo_a_disable(own_regions):
     wait_for_object(own_regions.west.s3(), Bucket="two-way", Key="k")
 
 
-def test_disable_says_that_a_region_which_is_away_keeps_the_pair(own_regions):
+def end_pair_as_told(west, text):
+    """Runs the commands in `text`, which east's `replication disable` has printed."""
+    assert "Both buckets take writes" not in text
+    commands = re.findall(r"^  cairn admin (.*)$", text.replace("REGION", "east"), re.MULTILINE)
+    first, second = map(str.split, commands)
+    try:
+        west.call(*first)
+    except Refused as refusal:
+        assert "there is no replication" in refusal.said
+        west.call(*second)
+
+
+def test_disable_says_how_to_end_a_pair_in_a_region_which_is_away(own_regions):
     east, west = admin_cli(own_regions.link().east), admin_cli(own_regions.west)
     own_regions.replicate("photos", "--one-writer")
-    own_regions.replicate("one-way")
+    own_regions.replicate("one-way", "--bucket", "other-name")
+    for bucket in ("photos", "other-name"):
+        west.call("replication", "enable", bucket, "--bucket", f"{bucket}-backup")
     own_regions.cut()
-    for bucket in ("photos", "one-way"):
-        text = east.text("replication", "disable", bucket)
-        assert "Both buckets take writes" not in text
-        assert f"{bucket} in west may still be paired" in text
-        assert "`disable`" in text and "`accept --revoke`" in text
+    texts = [east.text("replication", "disable", bucket) for bucket in ("photos", "one-way")]
+    assert "photos in west may still be paired" in texts[0]
+    assert "other-name in west may still be paired" in texts[1]
     own_regions.restore()
     assert_refuses_writes(own_regions.west.s3())
     assert len(west.call("region", "homes", "east")["buckets"]) == 2
-    west.call("replication", "disable", "photos")
-    west.call("replication", "accept", "one-way", "--from", "east", "--revoke")
+    for text in texts:
+        end_pair_as_told(west, text)
     assert west.call("region", "homes", "east")["buckets"] == []
+    kept = {route["destination"]["bucket"] for route in west.call("replication", "status")["routes"]}
+    assert kept == {"photos-backup", "other-name-backup"}
     own_regions.west.s3().put_object(**PHOTOS, Key="k", Body=b"x")
 
 
-def test_disable_sends_nobody_to_a_removed_region(own_regions):
-    west = admin_cli(own_regions.link().west)
+def test_disable_does_not_claim_that_a_removed_region_takes_writes(own_regions):
+    east, west = admin_cli(own_regions.link().east), admin_cli(own_regions.west)
     own_regions.replicate("photos", "--one-writer")
-    own_regions.cut()
-    west.call("region", "takeover", "east")
-    west.call("region", "remove", "east")
-    assert "still be paired" not in west.text("replication", "disable", "photos")
+    east.call("region", "remove", "west")
+    text = east.text("replication", "disable", "photos")
+    assert_refuses_writes(own_regions.west.s3())
+    assert "If that region still runs" in text
+    end_pair_as_told(west, text)
+    own_regions.west.s3().put_object(**PHOTOS, Key="k", Body=b"x")
 
 
 def test_a_revocation_ends_the_failover_of_a_destination(own_regions):

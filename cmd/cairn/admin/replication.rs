@@ -229,9 +229,15 @@ fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo], still_paired: &[B
         return stopped.iter().copied().map(line).collect();
     }
     let warning = |other: &BucketReference| {
+        // Both commands name this bucket. A plain `disable` would also remove the rules to third buckets.
+        let here = &routes.bucket;
+        let there = &other.bucket;
         format!(
             "{other} may still be paired and refuse writes, because its region has not confirmed the change.\n\
-             Run `disable` for it there. If it has no rule, run `accept --revoke` for it instead.\n"
+             If that region still runs, end the pair there. REGION is its name for this cluster.\n  \
+             cairn admin replication disable {there} --to REGION --bucket {here}\n\
+             If that command finds no replication, run:\n  \
+             cairn admin replication accept {there} --from REGION --bucket {here} --revoke\n"
         )
     };
     let outcome = match still_paired {

@@ -139,7 +139,7 @@ pub struct RouteInfo {
 pub struct RouteList {
     pub routes: Vec<RouteInfo>,
     pub next: Option<u64>,
-    /// After `disable`: the other buckets whose linked region has not confirmed the end of the pair.
+    /// After `disable`: the other buckets whose region has not confirmed the end of the pair.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub still_paired: Vec<BucketReference>,
 }

@@ -143,8 +143,7 @@ async fn act(
             change_rules(model, bucket, edit).await?;
             // Unpair a second time: until the rule was removed, the other region could have paired the buckets again.
             let is_told_again = failover::unpair_bucket(model, &bucket.address, destination).await?;
-            let is_linked = model.replication().regions.find(destination.cluster).await?.is_some();
-            if is_linked && !(is_told && is_told_again) {
+            if !(is_told && is_told_again) {
                 still_paired.push(BucketReference::of(model, destination).await?);
             }
             Ok(())
