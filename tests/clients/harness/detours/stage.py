@@ -67,6 +67,13 @@ class Stage(SmallServer):
         assert answer.status == 200, f"{route}: {answer}"
         return json.loads(answer.body)
 
+    def log_size(self) -> int:
+        return self.daemon.log_path.stat().st_size
+
+    def log_after(self, size: int) -> bytes:
+        """Returns the lines that the server has logged since its log had `size` bytes."""
+        return self.daemon.log_path.read_bytes()[size:]
+
     def close(self) -> None:
         try:
             super().close()

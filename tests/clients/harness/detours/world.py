@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum
-from http.client import IncompleteRead
+from http.client import IncompleteRead, RemoteDisconnected
 from random import Random
 from urllib.parse import urlencode
 
@@ -17,11 +17,13 @@ from ..dialects import Port
 from ..identity import allow, deny, policy
 from ..oci import Oci
 from ..raw_http import Response, connect, send
+from ..waiting import wait_until
 from .calls import ANONYMOUS, Call, Caller, SwiftCall, xml
 from .stage import Stage
 
 DENIED = "secret/"
 OPEN = "shared/"
+BODY_CUT = b"a body cannot be read to its end"
 # The partner has uploaded these objects into the archive, and still owns them.
 PARTNERS_KEYS = [f"{OPEN}text", f"{OPEN}picture"]
 # These bytes are in the body, the metadata or the pixels of each object that the callers must not read. Their number is
@@ -140,11 +142,16 @@ class World:
         return {self.archive: ""} | ({self.vault: DENIED} if self.scenario.denied is Denied.WRITING else {})
 
     def send(self, caller: Caller, call: Call) -> Response:
+        log_size = self.stage.log_size()
         try:
             answer = send(call.address(self.stage), call.request(self.stage, caller))
         except IncompleteRead as cut:
             # A large object ends early if a later segment is missing or denied.
             return Response(206, [], cut.partial)
+        except RemoteDisconnected:
+            # The head is lost too if it was still in the server's buffer. Only the log tells this case from a panic.
+            wait_until(lambda: BODY_CUT in self.stage.log_after(log_size), f"the reason why {call} got no answer")
+            return Response(206, [], b"")
         if answer.status < 300:
             if call.key and (version := answer.header("x-amz-version-id") or answer.header("x-oss-version-id")):
                 self._note_version(call, version)
