@@ -218,7 +218,7 @@ def main(parts):
     failed += install_seaweedfs() if {"faults", "migration"} & set(parts) else []
     failed += install_minio() if {"faults", "migration", "console", "bench"} & set(parts) else []
     failed += install_rclone() if {"migration", "bench", "oss", "containers"} & set(parts) else []
-    failed += install_mc() if "migration" in parts else []
+    failed += install_mc() if {"migration", "console"} & set(parts) else []
     if "migration" in parts:
         failed += install_javascript(HERE / "azurite", AZURITE_DIRECTORY)
     if "hadoop" in parts:
