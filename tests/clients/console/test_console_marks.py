@@ -114,4 +114,5 @@ def test_a_viewer_is_refused_every_operation_that_does_more_than_read(store):
     viewer = Visitor(store.console_url).sign_in(keys, name)
     operations = re.findall(r'POST "/admin/v1/(.*?)"', (CHECKOUT / "src/operate/admin_listener/table.rs").read_text())
     admitted = {operation.split("/")[-1] for operation in operations if viewer.admin(operation).status != 403}
-    assert admitted == {"list", "list-all", "set-aside", "show", "status", "explain", "storage", "own"}
+    lists = {"list", "list-all", "list-public", "set-aside", "storage"}
+    assert admitted == {*lists, "show", "status", "explain", "own", "compartment-id"}
