@@ -429,24 +429,27 @@ def driven_browser():
 
 
 @pytest.fixture
-def visit(driven_browser):
+def visit(driven_browser, request):
     """Returns a function that opens a view of a store's console, in a new profile. It signs in with the key pair of
     `who`, by default the administrator's; `False` stays at the sign-in."""
     from harness.console import Console
 
     opened = []
 
+    def close(console):
+        # pytest shows this only after a failure.
+        if not console.page.is_closed():
+            print(console.page.url, console.page.evaluate("document.documentElement.innerText ?? ''")[-3_000:])
+        console.context.close()
+
     def open_console(store, view="", who=None, url=None, **options):
         opened.append(console := Console(driven_browser, url or store.console_url, **options))
+        # Close the page before the store's fixture stops the store. A page that still loads would report an error.
+        request.node.addfinalizer(lambda: close(console))
         console.open(view)
         if who is not False:
             console.sign_in(who or store)
         return console
 
     yield open_console
-    for console in opened:
-        # pytest shows this only after a failure.
-        if not console.page.is_closed():
-            print(console.page.url, console.page.evaluate("document.documentElement.innerText ?? ''")[-3_000:])
-        console.context.close()
     assert [error for console in opened for error in console.errors] == []
