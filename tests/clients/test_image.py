@@ -13,7 +13,7 @@ import pytest
 from harness import manual
 from harness.console_http import Visitor
 from harness.deployment import Deployment
-from harness.images import CAIRN, CAIRN_MINIO, CHECKOUT, archive, pack
+from harness.images import CAIRN, CAIRN_MINIO, CHECKOUT, archive, pack, program_for_newer_libraries
 from harness.processes import ROOT_ACCESS_KEY, ROOT_SECRET_KEY, cairn_binary, free_port, http_status, run
 from harness.waiting import wait_until
 
@@ -48,6 +48,12 @@ def test_packing_in_another_folder_with_another_umask_gives_the_same_bytes(tmp_p
     for path in first:
         assert filecmp.cmp(path, tmp_path / path.name, shallow=False)
     shutil.rmtree(tmp_path)
+
+
+def test_a_binary_that_needs_newer_libraries_is_refused(tmp_path):
+    done = pack(program_for_newer_libraries(tmp_path), tmp_path / "images", check=False)
+    assert done.returncode == 1 and "lack GCC_99.0 of libgcc_s.so.1" in done.stderr.decode()
+    assert not (tmp_path / "images").exists()
 
 
 def test_the_image_has_one_stripped_program_and_the_licences(tmp_path):

@@ -6,7 +6,7 @@ import tarfile
 
 import pytest
 
-from harness.images import ARCHITECTURE, MACHINE, VERSION
+from harness.images import ARCHITECTURE, MACHINE, VERSION, program_for_newer_libraries
 from harness.places import CHECKOUT, XTASK
 from harness.processes import cairn_binary, run
 
@@ -88,7 +88,8 @@ def test_root_owns_every_file(packages):
 def test_the_deb_depends_on_the_libraries_of_the_binary(packages):
     depends = run(["dpkg-deb", "--field", packages / DEB, "Depends"]).stdout.decode()
     assert run(["dpkg-deb", "--field", packages / DEB, "Architecture"]).stdout.decode().strip() == ARCHITECTURE
-    assert "libc6 (>= " in depends and "libstdc++6 (>= " in depends
+    assert [package.split(" (>= ")[0] for package in depends.strip().split(", ")] == ["libc6", "libgcc-s1", "passwd"]
+    assert "libc6 (>= " in depends and "libgcc-s1 (>= " in depends
 
 
 def test_the_scripts_of_the_deb_start_nothing_and_delete_nothing(packages):
@@ -113,6 +114,12 @@ def test_a_binary_that_needs_the_build_cache_is_refused(flags, reason, tmp_path)
     done = pack(tmp_path / "program", tmp_path, check=False, architecture=MACHINE)
     assert done.returncode == 1 and reason in done.stderr.decode()
     assert not (tmp_path / "cairn/package").exists()
+
+
+def test_a_binary_that_needs_newer_libraries_is_refused(tmp_path):
+    done = pack(program_for_newer_libraries(tmp_path), tmp_path, check=False, architecture=MACHINE)
+    assert done.returncode == 1 and "lack GCC_99.0 of libgcc_s.so.1" in done.stderr.decode()
+    assert not list(tmp_path.glob("cairn/package/cairn*"))
 
 
 def test_a_binary_of_another_architecture_is_refused(tmp_path):

@@ -37,6 +37,7 @@ pytestmark = pytest.mark.xdist_group("images")
 ARCHITECTURES = ["amd64", "arm64"]
 IMAGES = {"cairn": "owner/store", "cairn-minio": "owner/store-minio"}
 ALL_TAGS = {f"{repository}:{tag}" for repository in IMAGES.values() for tag in (VERSION, "latest")}
+STANDARD_LIBRARIES = {"rust-std", "libstdc++"}
 SOURCE = "https://example.invalid/Owner/Store"
 ACTIONLINT = CACHE / "actionlint/bin/actionlint"
 WORKFLOWS = [CHECKOUT / ".github/workflows" / name for name in ("ci.yml", "release.yml")]
@@ -208,7 +209,8 @@ def test_a_list_has_the_linked_crates_and_libraries_and_no_tool_of_the_build(pub
 
     # A crate that compiles C brings a library along. Only these two have just files of their own.
     with_c = {each["name"] for each in locked if "cc" in each.get("dependencies", [])} & names
-    libraries = [each["name"] for each in listed if each not in crates and each["name"] != "rust-std"]
+    libraries = [each["name"] for each in listed if each not in crates and each["name"] not in STANDARD_LIBRARIES]
+    assert {each["name"] for each in listed} >= STANDARD_LIBRARIES
     assert len(libraries) == len(with_c - {"ring", "reed-solomon-erasure"})
     for library in ("rocksdb", "lz4", "jemalloc", "zstd", "bzip2"):
         assert any(library in name for name in libraries), library
@@ -233,6 +235,7 @@ def test_a_list_has_what_the_binary_itself_shows(published):
         return re.match(r"[\d.]+", found["version"])[0].encode()
 
     assert b"rustc version " + version_of("rust-std") in binary
+    assert re.search(rb"GCC: \([^)]*\) " + re.escape(version_of("libstdc++")), binary)
     assert version_of("jemalloc") + b"-0-g" in binary
 
 

@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::architecture::Architecture;
+use crate::cpp_library::CppLibrary;
 use crate::places::Places;
 use crate::rocksdb::RocksDb;
 use crate::run::Profile;
@@ -36,7 +37,7 @@ pub(crate) fn cargo(places: &Places, architecture: Architecture, toolchain: &Too
     toolchain.select(&mut cargo);
     // Overrule the user's environment. The binary is stripped, and incremental builds are not reproducible.
     cargo.env("CARGO_PROFILE_RELEASE_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
-    hide_folders(&mut cargo, places);
+    set_flags(&mut cargo, places, &CppLibrary::of(architecture)?.flag(&places.cache)?);
     if architecture == Architecture::Arm64 {
         cargo.env_remove(packages::OWN_JEMALLOC).env("JEMALLOC_SYS_WITH_LG_PAGE", ARM64_PAGE_BITS);
     }
@@ -53,13 +54,14 @@ pub(crate) fn cargo(places: &Places, architecture: Architecture, toolchain: &Too
     Ok(cargo)
 }
 
-/// Keeps this machine's paths out of the binary. Otherwise the messages of panics and assertions would contain them.
-/// Also replaces the user's own compiler flags, because an image must not be built with `target-cpu=native`.
-fn hide_folders(cargo: &mut Command, places: &Places) {
+/// Replaces the user's own compiler flags, because an image must not be built with `target-cpu=native`. The new ones
+/// are `link_flag`, and flags that keep this machine's paths out of the messages of panics and assertions.
+fn set_flags(cargo: &mut Command, places: &Places, link_flag: &str) {
     let folders = [(&places.checkout, "/cairn"), (&places.cargo_home(), "/cargo"), (&places.target, "/target")];
     let pairs = folders.map(|(folder, name)| format!("{}={name}", folder.display()));
     let for_rust = pairs.each_ref().map(|pair| format!("--remap-path-prefix={pair}"));
     // Leave the checkout out of the C flags. It has no C sources, and a space in its path would split the flag in two.
     let for_c: Vec<_> = pairs[1..].iter().map(|pair| format!("-ffile-prefix-map={pair}")).collect();
-    cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f")).env("CFLAGS", for_c.join(" "));
+    let for_rust = format!("{}\x1f{link_flag}", for_rust.join("\x1f"));
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust).env("CFLAGS", for_c.join(" "));
 }

@@ -12,6 +12,8 @@ mod checks;
 mod clients;
 mod command;
 mod compile;
+mod cpp_library;
+mod elf;
 mod emulator;
 mod fuzz;
 mod image;

@@ -12,7 +12,7 @@ use crate::places::Places;
 use crate::publish::Build;
 use crate::run::Profile;
 use crate::tree::{Entry, Tree, list, make_empty, read};
-use crate::{VERSION, command, compile, emulator, licences, packages};
+use crate::{VERSION, command, compile, elf, emulator, licences, packages};
 
 /// The programs that packing needs, each with its Debian package.
 const TOOLS: [(&str, &str); 6] = [
@@ -66,7 +66,8 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
     let stripped = scratch.join("cairn");
     command::run(Command::new(architecture.tool("strip")).arg("-o").arg(&stripped).arg(&binary))?;
     let job = Job { places, architecture, binary: &stripped, scratch: &scratch };
-    for finished in [job.write_tarball()?, job.write_deb()?] {
+    let libraries = job.library_packages()?;
+    for finished in [job.write_tarball()?, job.write_deb(&libraries)?] {
         let package = folder.join(finished.strip_prefix(&scratch)?);
         fs::rename(&finished, &package).with_context(|| format!("cannot write {}", package.display()))?;
         build.record(&package, &[])?;
@@ -99,7 +100,7 @@ fn require_tools() -> Result<()> {
 
 /// Refuses a binary that would run only beside this machine's build cache.
 fn require_standalone(binary: &Path) -> Result<()> {
-    let table = command::text(Command::new("readelf").env("LC_ALL", "C").arg("--dynamic").arg(binary))?;
+    let table = elf::table(binary, "--dynamic")?;
     // The lines look like `0x1d (RUNPATH)  Library runpath: [/some/folder]`.
     let is_local = |line: &&str| ["(RPATH)", "(RUNPATH)", "[librocksdb"].iter().any(|mark| line.contains(mark));
     let needs: Vec<_> =
@@ -138,12 +139,12 @@ impl Job<'_> {
     }
 
     /// Writes the Debian package, and returns its path.
-    fn write_deb(&self) -> Result<PathBuf> {
+    fn write_deb(&self, libraries: &str) -> Result<PathBuf> {
         let layout =
             Layout { folder: "usr".into(), installed_binary: "/usr/bin/cairn", zsh_completions: "vendor-completions" };
         let mut tree = self.files(&layout)?;
         tree.add("usr/share/doc/cairn/copyright", Entry::Link("LICENSE"));
-        let control = self.control(&tree)?;
+        let control = self.control(&tree, libraries);
         tree.add("DEBIAN/control", Entry::File(control.into()));
         for script in ["postinst", "prerm", "postrm"] {
             let text = read(&self.places.checkout.join("deploy/debian").join(script))?;
@@ -182,12 +183,12 @@ impl Job<'_> {
     }
 
     /// Returns the description of the Debian package. It depends on `passwd` because `postinst` calls `useradd`.
-    fn control(&self, files: &Tree) -> Result<String> {
-        let (architecture, libraries) = (self.architecture.name(), self.library_packages()?);
+    fn control(&self, files: &Tree, libraries: &str) -> String {
+        let architecture = self.architecture.name();
         // dpkg sorts `1.0.0~rc.1` before `1.0.0`, but `1.0.0-rc.1` after it.
         let version = VERSION.replace('-', "~");
         let kibibytes = files.bytes().div_ceil(1024);
-        Ok(format!(
+        format!(
             "\
 Package: cairn
 Version: {version}
@@ -202,10 +203,11 @@ Description: S3-compatible object storage as a cluster
  Cairn runs as one process or as a cluster of many. The package has a systemd
  unit for each role, and starts none of them.
 "
-        ))
+        )
     }
 
-    /// Returns the packages of the shared libraries that the binary needs, such as `libc6 (>= 2.34)`.
+    /// Returns the packages of the shared libraries that the binary needs, such as `libc6 (>= 2.34)`. Fails if the
+    /// distribution's libraries are too old for it, which dpkg-shlibdeps only warns of.
     fn library_packages(&self) -> Result<String> {
         // dpkg-shlibdeps needs the file `debian/control`, and warns unless a folder `DEBIAN` is above the binary.
         let folder = self.scratch.join("debian/cairn");
@@ -214,17 +216,29 @@ Description: S3-compatible object storage as a cluster
         let binary = folder.join("cairn");
         fs::copy(self.binary, &binary)?;
         let mut search = Command::new("dpkg-shlibdeps");
-        if self.architecture != Architecture::HOST {
+        let folders = ["lib", "usr/lib"].map(|folder| Path::new(folder).join(self.architecture.gnu_target()));
+        let roots = if self.architecture == Architecture::HOST {
+            // Search the distribution's folders first. The loader may prefer a compiler's own libraries, which belong
+            // to no package.
+            search.args(folders.iter().map(|folder| format!("-l/{}", folder.display())));
+            vec![PathBuf::from("/")]
+        } else {
+            let unpacked = self.unpack_libraries()?;
             search.env("DEB_HOST_ARCH", self.architecture.name()).env("CC", self.architecture.tool("gcc"));
-            search.args(self.unpack_libraries()?.iter().map(|folder| format!("-S{}", folder.display())));
-        }
+            search.args(unpacked.iter().map(|folder| format!("-S{}", folder.display())));
+            unpacked.iter().map(|folder| self.scratch.join(folder)).collect()
+        };
+        let folders: Vec<_> = roots.iter().flat_map(|root| folders.iter().map(|folder| root.join(folder))).collect();
+        elf::require_versions(&binary, |name| {
+            folders.iter().map(|folder| folder.join(name)).find(|file| file.exists())
+        })?;
         let said = command::text(search.arg("-O").arg(&binary).current_dir(self.scratch))?;
         let packages = said.lines().find_map(|line| line.strip_prefix("shlibs:Depends="));
         Ok(packages.context("dpkg-shlibdeps has found no libraries in the binary")?.to_owned())
     }
 
     /// Unpacks the libraries of another architecture with their lists of symbols, and returns their folders. The cross
-    /// compiler's own libraries lack these lists, so the package would accept any version of `libstdc++6`.
+    /// compiler's own libraries lack these lists, so the package would accept any version of them.
     fn unpack_libraries(&self) -> Result<Vec<PathBuf>> {
         let apt = Apt::update(self.scratch, self.architecture)?;
         let unpack = |package: &str| {

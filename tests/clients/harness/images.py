@@ -43,6 +43,16 @@ def pack(binary, folder, checkout=CHECKOUT, **options):
     return run([XTASK, "pack", ARCHITECTURE, binary, folder], environment, **options)
 
 
+def program_for_newer_libraries(folder):
+    """Returns a program for this machine that needs the version `GCC_99.0` of `libgcc_s.so.1`."""
+    (folder / "versions").write_text("GCC_99.0 { global: future; };")
+    library = ["-shared", "-Wl,-soname,libgcc_s.so.1,--version-script=versions", "-o", "future.so"]
+    run(["cc", *library, "-xc", "-"], input=b"int future(void) { return 0; }", cwd=folder)
+    source = b"int future(void); int main(void) { return future(); }"
+    run(["cc", "-o", "program", "-xc", "-", "-xnone", "future.so"], input=source, cwd=folder)
+    return folder / "program"
+
+
 def obstacle_to_containers():
     """Returns the reason why this machine cannot run containers, or None."""
     if os.geteuid() != 0:

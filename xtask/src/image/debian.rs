@@ -13,10 +13,11 @@ use anyhow::{Context, Result};
 use crate::apt::{self, Apt};
 use crate::architecture::Architecture;
 use crate::command;
+use crate::elf::{needed_libraries, require_versions};
 use crate::places::Places;
 use crate::tree::{Entry, Tree, list, make_empty, read};
 
-pub(super) const PROGRAM_PACKAGES: &[&str] = &["base-files", "ca-certificates", "libc6", "libgcc-s1", "libstdc++6"];
+pub(super) const PROGRAM_PACKAGES: &[&str] = &["base-files", "ca-certificates", "libc6", "libgcc-s1"];
 pub(super) const SHELL_PACKAGES: &[&str] = &["bash", "busybox", "libtinfo6"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,12 +64,14 @@ impl Debian {
         candidates.into_iter().find(|file| file.exists()).with_context(|| format!("no package of the image has {path}"))
     }
 
-    /// Adds the shared libraries that a program needs, directly or through other libraries.
+    /// Adds the shared libraries that a program needs, directly or through other libraries. Fails if they are too old.
     pub(super) fn add_libraries(&self, tree: &mut Tree, program: &Path) -> Result<()> {
+        let path_of = |name: &str| format!("lib/{}/{name}", self.architecture.gnu_target());
+        require_versions(program, |name| self.file(&path_of(name)).ok())?;
         let mut waiting = needed_libraries(program)?;
         let mut added = BTreeSet::new();
         while let Some(name) = waiting.pop() {
-            let path = format!("lib/{}/{name}", self.architecture.gnu_target());
+            let path = path_of(&name);
             if added.insert(name) {
                 let library = self.file(&path)?;
                 tree.add(format!("usr/{path}"), Entry::Program(read(&library)?));
@@ -130,10 +133,4 @@ impl Debian {
         let archive = apt::archive(&self.folder.join("packages"), package)?;
         command::output(Command::new("dpkg-deb").arg("--field").arg(archive))
     }
-}
-
-fn needed_libraries(program: &Path) -> Result<Vec<String>> {
-    let table = command::text(Command::new("readelf").env("LC_ALL", "C").arg("--dynamic").arg(program))?;
-    let names = table.lines().filter_map(|line| line.split_once("Shared library: [")?.1.strip_suffix(']'));
-    Ok(names.map(str::to_owned).collect())
 }

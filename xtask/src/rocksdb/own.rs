@@ -21,8 +21,8 @@ use cargo_metadata::{Metadata, MetadataCommand};
 
 use super::{CRATE, LIBRARY_FOLDER, locked_version};
 use crate::architecture::Architecture;
-use crate::command;
 use crate::places::Places;
+use crate::{command, cpp_library};
 
 const ARCHIVE: &str = "librocksdb.a";
 /// Increase this number when the compiler flags or the units change, so that existing archives are built again.
@@ -209,10 +209,7 @@ impl Sources {
     }
 
     fn compiler(&self, unit: &Path, architecture: Architecture) -> Command {
-        let mut compiler = match architecture == Architecture::HOST {
-            true => Command::new(std::env::var_os("CXX").unwrap_or_else(|| "c++".into())),
-            false => Command::new(architecture.tool("g++")),
-        };
+        let mut compiler = cpp_library::compiler(architecture);
         compiler.args(["-std=c++20", "-O2", "-fPIC", "-ffunction-sections", "-fdata-sections", "-w"]);
         compiler.arg(processor_flag(architecture));
         // RocksDB's log messages contain the paths of its source files. Use a fixed prefix, so that the binary is the

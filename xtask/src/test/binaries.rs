@@ -39,7 +39,7 @@ impl Built {
     pub(super) fn binary_for(&self, part: Part) -> PathBuf {
         self.folder.join(match part {
             Part::Arm64 => "arm64/cairn",
-            _ if self.needs_second_binary(part) => "self-contained/cairn",
+            _ if part.packs_the_binary() => "self-contained/cairn",
             _ => "cairn",
         })
     }
@@ -49,13 +49,9 @@ impl Built {
         (part == Part::Histories).then(|| self.folder.join("sim"))
     }
 
-    fn needs_second_binary(&self, part: Part) -> bool {
-        part.packs_the_binary() && matches!(self.rocksdb, RocksDb::Prebuilt(_))
-    }
-
     fn compile(&self, places: &Places, parts: &[Part], stages: &mut Stages) -> Result<()> {
         // The part `arm64` also needs this machine's binary, which opens the data that the emulated one has written.
-        if parts.iter().any(|&part| part != Part::Rustdoc && !self.needs_second_binary(part)) {
+        if parts.iter().any(|&part| part != Part::Rustdoc && !part.packs_the_binary()) {
             stages.run("build", || self.rocksdb.build(places, &[&["build"], &TARGETS[..]].concat()))?;
             copy(&places.target.join(Profile::Dev.folder()).join("cairn"), &self.binary_for(Part::Core))?;
         }
@@ -67,7 +63,7 @@ impl Built {
                 stages.run("build for arm64", || compile::binary(places, Architecture::Arm64, Profile::Dev))?;
             copy(&binary, &self.binary_for(Part::Arm64))?;
         }
-        if let Some(&part) = parts.iter().find(|&&part| self.needs_second_binary(part)) {
+        if let Some(&part) = parts.iter().find(|part| part.packs_the_binary()) {
             let binary =
                 stages.run("build for images", || compile::binary(places, Architecture::HOST, Profile::Dev))?;
             copy(&binary, &self.binary_for(part))?;
