@@ -75,6 +75,7 @@ def test_a_package_has_a_stripped_binary_the_completions_and_the_licences(kind, 
         assert (share / path).read_bytes() == run([binary, "completions", shell]).stdout != b""
     assert (share / "doc/cairn/LICENSE").read_bytes() == (CHECKOUT / "LICENSE").read_bytes()
     assert "librocksdb-sys" in (share / "doc/cairn/crates.txt").read_text()
+    assert "GCC-exception-3.1" in (share / "doc/cairn/libstdc++.txt").read_text()
     assert list(share.glob("doc/cairn/crates/librocksdb-sys-*/rocksdb/LICENSE*"))
 
 

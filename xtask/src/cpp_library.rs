@@ -7,13 +7,14 @@ use std::ffi::OsString;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs};
+use std::{env, fs, io};
 
 use anyhow::{Context, Result, ensure};
 
 use crate::architecture::Architecture;
 use crate::command;
 
+pub(crate) const LICENCE: &str = "GPL-3.0-or-later WITH GCC-exception-3.1";
 const ARCHIVE: &str = "libstdc++.a";
 
 /// Returns the C++ compiler for `architecture`.
@@ -46,14 +47,17 @@ impl CppLibrary {
     /// Returns the flag that makes rustc link this library, through a link below `cache`.
     ///
     /// `librocksdb-sys` always asks for a shared library. But a linker takes the static one from a folder that has no
-    /// other. The folder's name has the version, so that cargo builds again after an upgrade.
+    /// other. The folder's name has the version, so that cargo builds again for another version of GCC.
     pub(crate) fn flag(&self, cache: &Path) -> Result<String> {
         let folder = cache.join("static/libstdc++").join(format!("{}-{}", self.version, self.architecture.name()));
         let link = folder.join(ARCHIVE);
         if fs::read_link(&link).ok().as_ref() != Some(&self.file) {
             let _ = fs::remove_file(&link);
-            let linked = fs::create_dir_all(&folder).and_then(|()| symlink(&self.file, &link));
-            linked.with_context(|| format!("cannot write to {}", folder.display()))?;
+            match fs::create_dir_all(&folder).and_then(|()| symlink(&self.file, &link)) {
+                // Another checkout has just made the link.
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                other => other.with_context(|| format!("cannot write to {}", folder.display()))?,
+            }
         }
         Ok(format!("-Lnative={}", folder.display()))
     }

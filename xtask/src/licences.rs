@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
 use crate::architecture::Architecture;
+use crate::cpp_library::{self, CppLibrary};
 use crate::places::Places;
 use crate::toolchain::Toolchain;
 use crate::tree::{Entry, Tree, list, read};
@@ -20,6 +21,13 @@ pub(crate) fn add(tree: &mut Tree, folder: &Path, places: &Places, architecture:
     tree.add(folder.join("LICENSE"), Entry::File(read(&places.checkout.join("LICENSE"))?));
     let (standard_library, name) = Toolchain::ensure(places, architecture)?.licences();
     tree.add(folder.join(name), Entry::File(read(&standard_library)?));
+    // Compilers keep this licence in no fixed place, and its exception demands no copy of the text.
+    let notice = format!(
+        "libstdc++ of GCC {}: {}\nhttps://gcc.gnu.org/onlinedocs/libstdc++/manual/license.html\n",
+        CppLibrary::of(architecture)?.version,
+        cpp_library::LICENCE
+    );
+    tree.add(folder.join("libstdc++.txt"), Entry::File(notice.into()));
 
     let options = ["--locked", "--filter-platform", architecture.rust_target()].map(str::to_owned);
     let metadata = MetadataCommand::new().current_dir(&places.checkout).other_options(options).exec()?;

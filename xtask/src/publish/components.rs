@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 
 use crate::architecture::Architecture;
-use crate::cpp_library::CppLibrary;
+use crate::cpp_library::{self, CppLibrary};
 use crate::places::Places;
 use crate::static_libraries::{Kind, StaticLibrary};
 use crate::toolchain::Toolchain;
@@ -101,8 +101,8 @@ pub(super) fn of_binary(places: &Places, architecture: Architecture) -> Result<V
         component("library", "rust-std", &rust, &format!("pkg:github/rust-lang/rust@{rust}#library"));
     components.push(licensed(standard_library, "MIT OR Apache-2.0"));
     let gcc = CppLibrary::of(architecture)?.version;
-    let cpp_library = component("library", "libstdc++", &gcc, &format!("pkg:generic/{}@{gcc}", encoded("libstdc++")));
-    components.push(licensed(cpp_library, "GPL-3.0-or-later WITH GCC-exception-3.1"));
+    let listed = component("library", "libstdc++", &gcc, &format!("pkg:generic/{}@{gcc}", encoded("libstdc++")));
+    components.push(licensed(listed, cpp_library::LICENCE));
     Ok(components)
 }
 
