@@ -107,6 +107,7 @@ def test_the_scripts_of_the_deb_start_nothing_and_delete_nothing(packages):
         (["-Wl,--enable-new-dtags,-rpath,/build/cache"], "runpath: [/build/cache]"),
         (["-Wl,--disable-new-dtags,-rpath,/build/cache"], "rpath: [/build/cache]"),
         (["-Wl,--no-as-needed", "-L.", "-lrocksdb"], "librocksdb.so"),
+        (["-Wl,--no-as-needed", "-lstdc++"], "[libstdc++.so.6]"),
     ],
 )
 def test_a_binary_that_needs_the_build_cache_is_refused(flags, reason, tmp_path):

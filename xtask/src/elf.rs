@@ -18,6 +18,24 @@ pub(crate) fn needed_libraries(program: &Path) -> Result<Vec<String>> {
     Ok(names.map(str::to_owned).collect())
 }
 
+/// Refuses a binary that would run only beside this machine's build cache, or with its compiler's C++ library.
+pub(crate) fn require_standalone(binary: &Path) -> Result<()> {
+    let table = table(binary, "--dynamic")?;
+    // The lines look like `0x1d (RUNPATH)  Library runpath: [/some/folder]`.
+    let is_local =
+        |line: &&str| ["(RPATH)", "(RUNPATH)", "[librocksdb", "[libstdc++"].iter().any(|mark| line.contains(mark));
+    let needs: Vec<_> =
+        table.lines().filter(is_local).filter_map(|line| Some(line.split_once(')')?.1.trim())).collect();
+    ensure!(
+        needs.is_empty(),
+        "{} would not run on another machine ({}). Pack a binary without an rpath and with RocksDB and libstdc++ \
+         linked in, as `make package` builds it",
+        binary.display(),
+        needs.join("; ")
+    );
+    Ok(())
+}
+
 /// Refuses a program that needs a version of symbols, such as `GLIBC_2.38`, which its library lacks. `find` returns the
 /// file of a library on the system that will run the program. Libraries that it does not find are not checked.
 pub(crate) fn require_versions(program: &Path, find: impl Fn(&str) -> Option<PathBuf>) -> Result<()> {

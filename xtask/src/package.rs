@@ -25,7 +25,7 @@ const TOOLS: [(&str, &str); 6] = [
 ];
 
 /// The packages of the shared libraries that the binary may need.
-const LIBRARIES: [&str; 3] = ["libc6", "libgcc-s1", "libstdc++6"];
+const LIBRARIES: [&str; 2] = ["libc6", "libgcc-s1"];
 
 /// The path of the binary in the units of `deploy/systemd`.
 const BINARY_IN_UNITS: &str = "/usr/local/bin/cairn";
@@ -58,7 +58,7 @@ pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
     let build = Build::begin(places, architecture, given.is_none().then_some(profile));
     let binary = given.map_or_else(|| compile::binary(places, architecture, profile), Ok)?;
     architecture.require_binary(&binary)?;
-    require_standalone(&binary)?;
+    elf::require_standalone(&binary)?;
 
     let folder = places.cache.join("package");
     let scratch = folder.join(format!("scratch-{}", architecture.name()));
@@ -95,23 +95,6 @@ fn require_tools() -> Result<()> {
     let (tools, mut packages): (Vec<_>, Vec<_>) = missing.unzip();
     packages.dedup();
     ensure!(tools.is_empty(), "missing: {}. Run: sudo apt-get install {}", tools.join(", "), packages.join(" "));
-    Ok(())
-}
-
-/// Refuses a binary that would run only beside this machine's build cache.
-fn require_standalone(binary: &Path) -> Result<()> {
-    let table = elf::table(binary, "--dynamic")?;
-    // The lines look like `0x1d (RUNPATH)  Library runpath: [/some/folder]`.
-    let is_local = |line: &&str| ["(RPATH)", "(RUNPATH)", "[librocksdb"].iter().any(|mark| line.contains(mark));
-    let needs: Vec<_> =
-        table.lines().filter(is_local).filter_map(|line| Some(line.split_once(')')?.1.trim())).collect();
-    ensure!(
-        needs.is_empty(),
-        "{} would not run on another machine ({}). Pack a binary without an rpath and with RocksDB linked in, as \
-         `make package` builds it",
-        binary.display(),
-        needs.join("; ")
-    );
     Ok(())
 }
 

@@ -22,7 +22,7 @@ use crate::places::Places;
 use crate::publish::Build;
 use crate::run::Profile;
 use crate::toolchain::Toolchain;
-use crate::{compile, licences, packages};
+use crate::{compile, elf, licences, packages};
 
 /// Compiles Cairn and packs both images, by default for each architecture whose Rust target is installed.
 pub(crate) fn build(places: &Places, arguments: &[String]) -> Result<()> {
@@ -50,6 +50,7 @@ pub(crate) fn pack(places: &Places, arguments: &[String]) -> Result<()> {
     let [architecture, binary, folder] = arguments else { bail!("usage: xtask pack amd64|arm64 BINARY FOLDER") };
     let architecture = Architecture::parse(architecture)?;
     architecture.require_binary(Path::new(binary))?;
+    elf::require_standalone(Path::new(binary))?;
     packages::ensure_cross_tools(architecture)?;
     let build = Build::begin(places, architecture, None);
     let job = Job { places, architecture, binary: Path::new(binary), compression: Compression::None, build };
