@@ -540,10 +540,10 @@ def test_the_other_region_cannot_undo_a_disable(own_regions):
     wait_for_object(own_regions.west.s3(), Bucket="two-way", Key="k")
 
 
-def end_pair_as_told(west, text):
+def end_pair_as_told(west, text, region="east"):
     """Runs the commands in `text`, which east's `replication disable` has printed."""
     assert "Both buckets take writes" not in text
-    commands = re.findall(r"^  cairn admin (.*)$", text.replace("REGION", "east"), re.MULTILINE)
+    commands = re.findall(r"^  cairn admin (.*)$", text.replace("REGION", region), re.MULTILINE)
     first, second = map(str.split, commands)
     try:
         west.call(*first)
@@ -582,6 +582,51 @@ def test_disable_does_not_claim_that_a_removed_region_takes_writes(own_regions):
     assert "If that region still runs" in text
     end_pair_as_told(west, text)
     own_regions.west.s3().put_object(**PHOTOS, Key="k", Body=b"x")
+
+
+def test_disable_says_how_to_end_a_pair_after_both_regions_have_removed_the_link(own_regions):
+    east, west = admin_cli(own_regions.link().east), admin_cli(own_regions.west)
+    own_regions.replicate("photos", "--one-writer")
+    own_regions.replicate("one-way")
+    east.call("region", "remove", "west")
+    west.call("region", "remove", "east")
+    with pytest.raises(Refused) as caught:
+        west.call("replication", "accept", "one-way", "--from", "0" * 32, "--revoke")
+    assert "there is no region" in caught.value.said
+    for bucket in ("photos", "one-way"):
+        text = east.text("replication", "disable", bucket)
+        end_pair_as_told(west, text, re.search(r"REGION is ([0-9a-f]{32})", text)[1])
+    own_regions.link()
+    assert west.call("region", "homes", "east")["buckets"] == []
+    own_regions.west.s3().put_object(**PHOTOS, Key="k", Body=b"x")
+
+
+def test_printed_commands_keep_the_buckets_of_two_namespaces_apart(own_regions):
+    east, west = admin_cli(own_regions.east), admin_cli(own_regions.west)
+    sales = east.account("sales", "--namespace", "sales")
+    own_regions.link("--accounts", "sales")
+
+    def enable_as_told(source, destination, *words):
+        with pytest.raises(Refused) as caught:
+            source.call("replication", "enable", *words)
+        destination.call(*re.search(r"`cairn admin (.*)`", caught.value.said)[1].split())
+        source.call("replication", "enable", *words)
+
+    own_regions.east.s3().create_bucket(Bucket="plain")
+    sales.client(own_regions.west).create_bucket(Bucket="inbox")
+    enable_as_told(east, west, "plain", "--to", "west", "--bucket", "sales:inbox")
+    own_regions.replicate("photos", "--one-writer")
+    sales.client(own_regions.east).create_bucket(**PHOTOS)
+    enable_as_told(west, east, "photos", "--to", "east", "--bucket", "sales:photos")
+
+    own_regions.cut()
+    texts = [east.text("replication", "disable", bucket) for bucket in ("plain", "photos")]
+    own_regions.restore()
+    for text in texts:
+        end_pair_as_told(west, text)
+    kept = [route["destination"]["bucket"] for route in west.call("replication", "status")["routes"]]
+    assert kept == ["sales:photos"]
+    assert "inbox" not in west.text("region", "homes", "east")
 
 
 def test_a_revocation_ends_the_failover_of_a_destination(own_regions):

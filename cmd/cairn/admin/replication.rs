@@ -31,7 +31,7 @@ pub(super) fn command() -> Command {
         api_command(name, about).args([
             bucket_argument().required(true),
             to().help("only the replication with this region, or to this REMOTE/BUCKET"),
-            other().help("only the replication with this other bucket"),
+            other().help("only the replication with this other bucket; :BUCKET for the one without a namespace"),
         ])
     };
     let enable = api_command("enable", "Replicates a bucket. Creates the other bucket, and turns needed versioning on")
@@ -58,8 +58,12 @@ pub(super) fn command() -> Command {
     )
     .args([
         bucket_argument().required(true),
-        Arg::new("region").long("from").value_name("REGION").required(true).help("the linked region"),
-        other().help("name of the bucket in that region [default: the same name]"),
+        Arg::new("region")
+            .long("from")
+            .value_name("REGION")
+            .required(true)
+            .help("the linked region; with --revoke, also the cluster id of a removed one"),
+        other().help("name of the bucket in that region; :BUCKET if it has no namespace [default: the same name]"),
         flag("revoke", "undo `accept`, and end the failover. Rules stay, unless that region created the bucket"),
     ]);
     let verify = of_routes("verify", "Compares a bucket with its replicas, and exits with status 1 if they differ")
@@ -128,7 +132,7 @@ pub(super) fn run(client: &SignedClient, output: OutputFormat, verb: &str, match
             let after = client.call(&ChangeReplication { routes: routes.clone(), action: RouteAction::Disable })?;
             let is_gone = |old: &&RouteInfo| after.routes.iter().all(|kept| kept.destination != old.destination);
             let stopped: Vec<_> = before.routes.iter().filter(is_gone).collect();
-            return output.print(&after, |after| disabled_text(&routes, &stopped, &after.still_paired));
+            return output.print(&after, |after| disabled_text(&routes, &stopped, after));
         }
         other => unreachable!("clap knows no admin replication {other}"),
     };
@@ -221,7 +225,7 @@ fn encryption_text(ReplicationEnabled { destination, backup, .. }: &ReplicationE
     )
 }
 
-fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo], still_paired: &[BucketReference]) -> String {
+fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo], left: &RouteList) -> String {
     if !stopped.is_empty() && stopped.iter().all(|route| route.destination.remote.is_some()) {
         let line = |RouteInfo { source, destination, .. }: &RouteInfo| {
             format!("Stopped the replication of {source}. {destination} keeps its copies, and gets no more changes.\n")
@@ -229,18 +233,22 @@ fn disabled_text(routes: &RouteChoice, stopped: &[&RouteInfo], still_paired: &[B
         return stopped.iter().copied().map(line).collect();
     }
     let warning = |other: &BucketReference| {
-        // Both commands name this bucket. A plain `disable` would also remove the rules to third buckets.
-        let here = &routes.bucket;
+        // Both commands name this bucket, with a colon even if it has no namespace. Otherwise they could hit a third
+        // bucket.
+        let here = if routes.bucket.contains(':') { routes.bucket.clone() } else { format!(":{}", routes.bucket) };
         let there = &other.bucket;
+        let by_id = left.cluster.as_ref().map(|id| format!("If it has removed the link, REGION is {id}.\n"));
+        let by_id = by_id.unwrap_or_default();
         format!(
             "{other} may still be paired and refuse writes, because its region has not confirmed the change.\n\
-             If that region still runs, end the pair there. REGION is its name for this cluster.\n  \
+             If that region still runs, end the pair there, unless you have done so.\n\
+             REGION is its name for this cluster.\n{by_id}  \
              cairn admin replication disable {there} --to REGION --bucket {here}\n\
              If that command finds no replication, run:\n  \
              cairn admin replication accept {there} --from REGION --bucket {here} --revoke\n"
         )
     };
-    let outcome = match still_paired {
+    let outcome = match left.still_paired.as_slice() {
         [] => "Both buckets take writes now, and a failover no longer moves them.\n\
                Run `disable` for the other bucket too if it has a rule for the way back, or if its region is away.\n"
             .to_owned(),

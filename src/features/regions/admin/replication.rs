@@ -142,6 +142,9 @@ pub struct RouteList {
     /// After `disable`: the other buckets whose region has not confirmed the end of the pair.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub still_paired: Vec<BucketReference>,
+    /// With `still_paired`: the id of this cluster, by which a region knows it after removing the link.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,12 +1,16 @@
 //! Implements `cairn admin replication accept`.
 
+use cairn_catalog::rows::BucketAddress;
+use cairn_model::Model;
 use cairn_model::admin::{AdminError, Administrator, Done, Perform};
 use cairn_replication::rules::Rules;
-use cairn_replication::site::Acceptance;
+use cairn_replication::site::{Acceptance, LocalBucket};
 use cairn_runtime::boxed;
+use cairn_types::ClusterId;
 
-use super::AcceptReplication;
 use super::enable::other_address;
+use super::verify::possible_sources;
+use super::{AcceptReplication, RouteChoice};
 use crate::failover;
 use crate::pairs::consent::{change_source, free_creation, list_source, owner_of, set_consent};
 use crate::pairs::places::{Pair, named_bucket};
@@ -23,7 +27,10 @@ impl Perform for AcceptReplication {
     async fn perform(self, by: &Administrator) -> Result<Done, AdminError> {
         let model = &by.model;
         let bucket = named_bucket(model, &self.route.bucket).await?;
-        let there = other_address(model, &bucket, &self.route).await?;
+        let there = match source_in_removed_region(model, &bucket, &self.route).await? {
+            Some(source) if !self.allow => source,
+            _ => other_address(model, &bucket, &self.route).await?,
+        };
         let pair = Pair { here: &bucket.address, there: &there };
         if self.allow {
             let owner = owner_of(model, &there).await?;
@@ -48,4 +55,18 @@ impl Perform for AcceptReplication {
         free_creation(model, pair).await?;
         Ok(Done {})
     }
+}
+
+/// Returns the one source of `bucket` that `route` names by the cluster id of a region that is no longer linked.
+async fn source_in_removed_region(
+    model: &Model,
+    bucket: &LocalBucket,
+    route: &RouteChoice,
+) -> Result<Option<BucketAddress>, AdminError> {
+    if route.region.as_deref().and_then(ClusterId::parse).is_none() {
+        return Ok(None);
+    }
+    let other_bucket = Some(route.other_bucket.clone().unwrap_or_else(|| bucket.address.name.clone()));
+    let mut found = RouteChoice { other_bucket, ..route.clone() }.among(model, possible_sources(bucket)).await?;
+    Ok(found.pop().filter(|_| found.is_empty()))
 }

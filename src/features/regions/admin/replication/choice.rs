@@ -19,7 +19,9 @@ impl RouteChoice {
         let mut chosen = Vec::new();
         for other in others {
             let place = BucketReference::of(model, &other).await?;
-            let is_other_bucket = |name: &String| *name == place.bucket || *name == other.name;
+            // A plain name matches in every namespace, and `:NAME` only in the shared one.
+            let is_other_bucket =
+                |name: &String| *name == other.name || name.split_once(':') == Some((&other.namespace, &other.name));
             let is_there = match (&self.region, &place.remote) {
                 (None, _) => true,
                 (Some(to), Some(remote)) if to == remote => model.replication().regions.named(to).await?.is_none(),

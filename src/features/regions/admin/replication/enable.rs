@@ -222,9 +222,11 @@ pub(super) async fn withdraw_consent(model: &Model, pair: Pair<'_>) -> Result<()
 async fn consent_needed(model: &Model, pair: Pair<'_>) -> Result<AdminError, AdminError> {
     let (name, BucketReference { region, bucket, .. }) =
         (bucket_text(pair.here), BucketReference::of(model, pair.there).await?);
+    // Without the colon, `other_address` could give the other bucket the namespace of this one.
+    let colon = if pair.there.namespace.is_empty() && !pair.here.namespace.is_empty() { ":" } else { "" };
     Ok(AdminError::Refused(format!(
         "bucket '{name}' exists already. Its administrator must agree with `cairn admin replication accept {name} \
-         --from {} --bucket {bucket}`",
+         --from {} --bucket {colon}{bucket}`",
         region.unwrap_or_default()
     )))
 }

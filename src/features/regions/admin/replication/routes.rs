@@ -106,7 +106,12 @@ impl Perform for ChangeReplication {
         for destination in &chosen {
             act(model, &bucket, destination, self.action, &mut still_paired).await?;
         }
-        Ok(RouteList { still_paired, ..routes_of(model, &*existing_bucket(model, &bucket.address).await?).await? })
+        let cluster = (!still_paired.is_empty()).then(|| bucket.address.cluster.to_string());
+        Ok(RouteList {
+            still_paired,
+            cluster,
+            ..routes_of(model, &*existing_bucket(model, &bucket.address).await?).await?
+        })
     }
 }
 

@@ -28,7 +28,7 @@ fn destinations(bucket: &LocalBucket) -> Vec<BucketAddress> {
 
 /// Returns the buckets that might replicate to `bucket`: its accepted sources, and its own destinations, which
 /// might replicate back.
-fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
+pub(super) fn possible_sources(bucket: &LocalBucket) -> Vec<BucketAddress> {
     destinations(bucket).into_iter().chain(bucket.sources().sources.into_iter().map(|source| source.bucket)).collect()
 }
 
