@@ -122,6 +122,13 @@ def convert(directories, *more, launcher=()):
     return run([*launcher, cairn_binary(), "admin", "metadata", "convert", *data, *more], check=False)
 
 
+def converted_among(directories):
+    """Returns the directory that got the converted metadata. A server's conversion takes the one with the most free
+    space. That can be any directory of one file system, because other tests write between the measurements."""
+    [converted] = [directory for directory in directories if (directory / "metadata").exists()]
+    return converted
+
+
 def refusal(directories, *more):
     """Runs a conversion that must fail and change nothing. Returns its message."""
     before, done = contents(directories), convert(directories, *more)
@@ -227,8 +234,9 @@ def test_a_conversion_of_old_copies_does_not_displace_the_newer_members(own_serv
     unpack(own_server, archive)
     disks, copies = own_server.disks(), [own_server.directory / name for name in ("copy2", "copy3")]
     assert convert(copies, "--cluster-key-file", disks[0] / "cluster-key").returncode == 0
-    said = refusal([disks[0], copies[0], disks[2]])
-    assert f"{copies[0]} was converted without some commands that are in {disks[0]} and {disks[2]}" in said
+    converted = converted_among(copies)
+    said = refusal([disks[0], converted, disks[2]])
+    assert f"{converted} was converted without some commands that are in {disks[0]} and {disks[2]}" in said
 
 
 @pytest.mark.slow
@@ -316,7 +324,7 @@ def test_a_conversion_that_ends_after_it_took_effect_names_its_steps_again(own_c
 def test_the_members_that_were_set_aside_replace_a_lost_conversion(own_server):
     kept, disks = unpack(own_server), own_server.disks()
     assert convert(disks).returncode == 0
-    lost = next(disk for disk in disks if (disk / "metadata").exists())
+    lost = converted_among(disks)
     shutil.rmtree(lost)
     left = [disk for disk in disks if disk != lost]
     said = refusal(left)
@@ -410,7 +418,7 @@ RENAMES += [(0, f"converting/{name}", name) for name in ("rows", "metadata")]
 def test_a_conversion_that_crashed_between_two_renames_is_repeated(own_server, done):
     kept, disks = unpack(own_server), own_server.disks()
     assert convert(disks).returncode == 0
-    target = next(disk for disk in disks if (disk / "metadata").exists())
+    target = converted_among(disks)
     members = [target, *(disk for disk in disks[:3] if disk != target)]
     (target / "converting").mkdir()
     for member in members:
